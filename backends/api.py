@@ -7,6 +7,8 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, BinaryIO, Protocol, TypeVar
 
+from msgspec import Struct
+
 from backends.model import Changes, EngineInfo, Event, Key, Kind, Snapshot, Swarm, Trouble, Value
 
 if TYPE_CHECKING:
@@ -94,8 +96,7 @@ class LogLine:
     """Nanoseconds of ``time``'s second, for the order of lines that a float cannot distinguish."""
 
 
-@dataclass(frozen=True, slots=True)
-class LogBatch:
+class LogBatch(Struct, frozen=True):
     """Lines that arrived together; ``skipped`` counts those dropped before them because the reader lagged."""
 
     lines: tuple[LogLine, ...]
@@ -153,8 +154,7 @@ class EngineSession(ExecSession, Protocol):
         """Calls ``listener`` once, when the session is closed, and waits for it."""
 
 
-@dataclass(frozen=True, slots=True)
-class Completed:
+class Completed(Struct, frozen=True):
     """Result of a command. ``status`` is -1 if a signal ended it; ``skipped`` counts bytes beyond the limit."""
 
     status: int
@@ -163,8 +163,7 @@ class Completed:
     skipped: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class PathStat:
+class PathStat(Struct, frozen=True):
     """What is at a path in a container."""
 
     size: int = 0

@@ -12,9 +12,10 @@ import os
 import re
 import stat
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote, urlsplit
+
+from msgspec import Struct
 
 from backends import docker_config
 from backends.errors import BadAddress
@@ -28,8 +29,7 @@ _SCHEMES = ("unix", "tcp", "ssh")
 _ADDED = (2375, 2376, 80, 443)
 
 
-@dataclass(frozen=True, slots=True)
-class TlsMaterial:
+class TlsMaterial(Struct, frozen=True):
     """Files for a TLS connection; ``skip_verify`` trusts any server."""
 
     ca: Path | None = None
@@ -45,8 +45,7 @@ def written(context: str, url: str) -> str:
     return context if usual else url
 
 
-@dataclass(frozen=True, slots=True)
-class EndpointSpec:
+class EndpointSpec(Struct, frozen=True):
     """Address of an engine, and its source."""
 
     url: str
@@ -95,8 +94,7 @@ def _machine(url: str) -> tuple[str, str, int, str]:
     return parts.scheme, parts.hostname or "", port, path
 
 
-@dataclass(frozen=True, slots=True)
-class ContextEntry:
+class ContextEntry(Struct, frozen=True):
     """Row of the list of contexts. ``problem`` is the reason why it cannot be used, or empty."""
 
     name: str

@@ -11,7 +11,8 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from backends.api import Cluster
 from backends.model import Changes
@@ -31,8 +32,7 @@ GATHER = 0.01
 TICK, SLOWEST_TICK = 1.0, 5.0
 
 
-@dataclass(frozen=True, slots=True)
-class Frame:
+class Frame(Struct, frozen=True):
     """A new state to show. ``changes`` is what differs from the frame before; ``None`` may be anything."""
 
     moment: Moment

@@ -15,6 +15,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, cast
 
+from msgspec import Struct
+
 from backends import folders
 from backends.state.alarms import RULES, WAYS, Rule
 from tui.actions.keys.names import parse_key
@@ -63,8 +65,7 @@ _HALF = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
 _HOP = re.compile(r"(?:[^@\s]+@)?(?:\[[^\]\s]+\]|[^:@\s\[\]-][^:@\s\[\]]*)(?::(\d{1,5}))?")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ContextSettings:
+class ContextSettings(Struct, frozen=True, kw_only=True):
     """Settings of a docker context, or of the engine at an address."""
 
     mark: Mark = ""
@@ -91,8 +92,7 @@ class NodeSettings:
     """Whether ``sudo -n docker`` may be tried there; left out, ``ssh_sudo`` decides."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AlarmSettings:
+class AlarmSettings(Struct, frozen=True, kw_only=True):
     """Settings of alarms."""
 
     command: tuple[str, ...] = ()
@@ -175,8 +175,7 @@ class Settings:
         )
 
 
-@dataclass(frozen=True, slots=True)
-class SettingsProblem:
+class SettingsProblem(Struct, frozen=True):
     """Mistake in the settings; the default was used there."""
 
     where: str
@@ -345,8 +344,7 @@ def _same_name(word: str, right: str) -> bool:
     return _one_slip(word, right) and (right == "default" or sorted(word) == sorted(right))
 
 
-@dataclass(frozen=True, slots=True)
-class _Fault:
+class _Fault(Struct, frozen=True):
     at: _At
     text: str
     guard: bool

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 import msgspec
+from msgspec import Struct
 
 from backends.api import Json
 from backends.errors import ApiError, BackendError, BadAnswer, Conflict, NoQuorum, NotFound, NotManager, Unsupported
@@ -18,8 +18,7 @@ _OLDEST = (1, 24)
 _JSON_TYPES = ("application/json", "application/x-ndjson", "application/json-seq")
 
 
-@dataclass(frozen=True, slots=True)
-class Answer:
+class Answer(Struct, frozen=True):
     """Complete answer without an error."""
 
     status: int

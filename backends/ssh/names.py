@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 _HOST = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:-]{0,254}\Z")
 _ZONED = re.compile(r"[0-9A-Fa-f:.]{2,45}%[A-Za-z0-9_.-]{1,30}\Z")
@@ -59,8 +60,7 @@ def reachable_address(text: str) -> str:
     return "" if nowhere or not is_address(host) else host
 
 
-@dataclass(frozen=True, slots=True)
-class Hop:
+class Hop(Struct, frozen=True):
     """Parts of ``[user@]host[:port]``; missing ones are empty or 0."""
 
     host: str

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from ipaddress import IPv4Network, ip_address, ip_network
+
+from msgspec import Struct
 
 from backends.model import Container, IpamConfig, Network, Node, Service, Task
 
@@ -12,8 +13,7 @@ from backends.model import Container, IpamConfig, Network, Node, Service, Task
 _WITHOUT = frozenset({"host", "null", "none"})
 
 
-@dataclass(frozen=True, slots=True)
-class AddressUse:
+class AddressUse(Struct, frozen=True):
     """Addresses of one network. Computed here, without asking the engine: service addresses, addresses of tasks and
     containers, and on overlays one load balancer per node."""
 

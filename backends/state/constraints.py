@@ -6,14 +6,14 @@ label that is absent counts as empty, so ``!=`` passes; an unknown key matches n
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from ipaddress import ip_address, ip_network
+
+from msgspec import Struct
 
 from backends.model import Node
 
 
-@dataclass(frozen=True, slots=True)
-class Constraint:
+class Constraint(Struct, frozen=True):
     """Parsed constraint, e.g. ``node.labels.disk==ssd``."""
 
     key: str

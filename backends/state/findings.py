@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from backends.model import Container, Key, Kind, Node, Snapshot, Task, Trouble
 from backends.model.load import ID_LENGTH, MUCH
@@ -25,8 +26,7 @@ _CA_SOON = 30 * 86400.0
 _STUCK = 120.0
 
 
-@dataclass(frozen=True, slots=True)
-class Finding:
+class Finding(Struct, frozen=True):
     """Problem that needs attention."""
 
     check: str

@@ -5,15 +5,14 @@ All lists share the same words; ``severity(word)`` gives the colour class.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from backends.model import Container, Network, Node, Snapshot
 from backends.state.addresses import AddressUse
 from backends.state.severity import Severity, severity
 
 
-@dataclass(frozen=True, slots=True)
-class Health:
+class Health(Struct, frozen=True):
     """State word with its colour class and, where there is more to say, a part of a sentence."""
 
     word: str
@@ -90,8 +89,7 @@ def network_health(network: Network, use: AddressUse) -> Health:
     return _health("ready")
 
 
-@dataclass(frozen=True, slots=True)
-class Quorum:
+class Quorum(Struct, frozen=True):
     """Majority of the managers: whether they can decide, and how many more may fail."""
 
     managers: int

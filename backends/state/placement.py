@@ -7,9 +7,10 @@ ports, replicas per node, cluster volumes). The scheduler itself is not asked.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from operator import attrgetter
 from shlex import quote
+
+from msgspec import Struct
 
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.model.task import ENDED
@@ -18,8 +19,7 @@ from backends.state.relations import Relations, relations
 from backends.state.wording import listing, plural
 
 
-@dataclass(frozen=True, slots=True)
-class Test:
+class Test(Struct, frozen=True):
     """Result of one test on one node. ``passed`` is ``None`` where the known state does not tell."""
 
     __test__ = False  # keeps pytest from collecting it
@@ -32,8 +32,7 @@ class Test:
     """Reason of a failure: ``down``, ``drain``, ``1.1 GiB free``; or what only the swarm can tell."""
 
 
-@dataclass(frozen=True, slots=True)
-class NodeVerdict:
+class NodeVerdict(Struct, frozen=True):
     """Results of all tests on one node."""
 
     node: Node
@@ -49,16 +48,14 @@ class NodeVerdict:
         return tuple(t.text for t in self.tests if t.passed is False)
 
 
-@dataclass(frozen=True, slots=True)
-class Remedy:
+class Remedy(Struct, frozen=True):
     """Change that would let the service run. ``command`` is the equivalent docker command, or empty."""
 
     text: str
     command: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Placement:
+class Placement(Struct, frozen=True):
     """Result of the tests for one service on all nodes."""
 
     service: Service
@@ -339,8 +336,7 @@ def _remedies(
     return tuple(found[:6])
 
 
-@dataclass(frozen=True, slots=True)
-class Limit:
+class Limit(Struct, frozen=True):
     """Resource or rule that limits the number of tasks."""
 
     what: str
@@ -351,8 +347,7 @@ class Limit:
     """Free amount: ``244 free``, ``12.1 GiB free``, ``none reserved``."""
 
 
-@dataclass(frozen=True, slots=True)
-class Room:
+class Room(Struct, frozen=True):
     """Room for more tasks of one service."""
 
     nodes: tuple[Node, ...]

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from backends.model import Container, Node, Service, Task
 
 
-@dataclass(frozen=True, slots=True)
-class PublishedAt:
+class PublishedAt(Struct, frozen=True):
     """Published port of a service or a container."""
 
     port: int

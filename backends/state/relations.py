@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from functools import cached_property
+
+from msgspec import Struct
 
 from backends.model import EMPTY, Attachment, Container, Key, Kind, Network, Service, Snapshot, Task
 from backends.state.addresses import AddressUse, address_use
@@ -13,16 +14,14 @@ from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt, published
 
 
-@dataclass(frozen=True, slots=True)
-class ReachableService:
+class ReachableService(Struct, frozen=True):
     """Service that another one can talk to, and the networks that they share."""
 
     service: Service
     networks: tuple[Network, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Users:
+class Users(Struct, frozen=True):
     """Services and containers that use a network, volume, image, config or secret."""
 
     services: tuple[Service, ...] = ()

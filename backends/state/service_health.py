@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from backends.model import Mode, Node, Service, Task
 from backends.state.constraints import parse_constraint, satisfies
@@ -19,8 +21,7 @@ KEPT = 4
 SETTLING = 30.0
 
 
-@dataclass(frozen=True, slots=True)
-class SlotHealth:
+class SlotHealth(Struct, frozen=True):
     """Replica: a slot, or a node of a global service."""
 
     slot: int
@@ -35,8 +36,7 @@ class SlotHealth:
     """Failures within the window."""
 
 
-@dataclass(frozen=True, slots=True)
-class ServiceHealth:
+class ServiceHealth(Struct, frozen=True):
     """The state of a service."""
 
     word: str

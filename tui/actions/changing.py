@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from types import MappingProxyType
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapshot
 from backends.state.relations import relations
@@ -49,8 +50,7 @@ def is_change(line: str) -> bool:
     return is_change(line)
 
 
-@dataclass(frozen=True, slots=True)
-class LinePreview:
+class LinePreview(Struct, frozen=True):
     """Preview of a docker command from the snapshot, before the engine is asked."""
 
     text: str

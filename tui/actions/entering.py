@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
 from backends.state.relations import relations
@@ -17,8 +18,7 @@ HELD = frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE})
 _FIRST = ("healthy", "", "starting", "unhealthy")
 
 
-@dataclass(frozen=True, slots=True)
-class Entrance:
+class Entrance(Struct, frozen=True):
     """Container that a shell can be opened in."""
 
     key: Key

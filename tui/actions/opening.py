@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task, Value
 from backends.state.judged import listed_tasks
@@ -25,8 +26,7 @@ def scope_with(place: Place, key: Key) -> tuple[Key, ...]:
 _DRILLS = frozenset(VIEWS) - {"overview", "topology", "events", "ports"}
 
 
-@dataclass(frozen=True, slots=True)
-class GoTo:
+class GoTo(Struct, frozen=True):
     """The ``run`` of an action that shows a view below the object under the cursor."""
 
     view: str

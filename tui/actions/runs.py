@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from backends.model import Kind
 from tui.actions.objects import get
@@ -10,8 +10,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, MakesLines
 from tui.places import Place
 
 
-@dataclass(frozen=True, slots=True)
-class Calls:
+class Calls(Struct, frozen=True):
     """Calls an act of the screen, or of the box or page on it, by name; words behind the verb go along."""
 
     name: str
@@ -20,8 +19,7 @@ class Calls:
         context.ui.call(self.name, *context.arguments)
 
 
-@dataclass(frozen=True, slots=True)
-class Opens:
+class Opens(Struct, frozen=True):
     """Opens a view or page that is about no object."""
 
     view: str
@@ -30,8 +28,7 @@ class Opens:
         context.ui.go(Place(self.view))
 
 
-@dataclass(frozen=True, slots=True)
-class OpensForm:
+class OpensForm(Struct, frozen=True):
     """Opens a form by its id in ``tui.forms.registry``, for the row where it edits one."""
 
     form: str
@@ -41,8 +38,7 @@ class OpensForm:
         context.ui.go(Place("form", context.targets[:1] if self.of_row else (), argument=self.form))
 
 
-@dataclass(frozen=True, slots=True)
-class Prompts:
+class Prompts(Struct, frozen=True):
     """Opens the prompt or box that asks for the rest of a change: a name of ``tui.screens.change.boxes``."""
 
     name: str
@@ -51,8 +47,7 @@ class Prompts:
         context.ui.prompt(self.name, *context.targets)
 
 
-@dataclass(frozen=True, slots=True)
-class MakesChange:
+class MakesChange(Struct, frozen=True):
     """Makes the change of docker commands, for the rows."""
 
     lines: MakesLines

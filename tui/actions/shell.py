@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from backends.api import ExecRequest
 from backends.model import Container, Key, Kind, LinkState, Snapshot
@@ -106,8 +106,7 @@ def _tools(context: ActionContext) -> None:
         enter(context, key, request, choose=True)
 
 
-@dataclass(frozen=True, slots=True)
-class ExecLine:
+class ExecLine(Struct, frozen=True):
     """``NAME`` and what is to run there; ``name`` empty means the row under the cursor."""
 
     name: str
@@ -185,8 +184,7 @@ def _exec(context: ActionContext) -> None:
         enter(context, key, line.request)
 
 
-@dataclass(frozen=True, slots=True)
-class AllLine:
+class AllLine(Struct, frozen=True):
     """``NAME -- COMMAND`` with ``NAME`` a service, or ``nodes``."""
 
     name: str

@@ -6,6 +6,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
+from msgspec import Struct
+
 from backends.api import Cluster, ExecRequest
 from backends.model import Key, Kind, Snapshot
 from tui.places import Place
@@ -95,8 +97,7 @@ class ActionContext:
         return self.targets[0] if self.targets else None
 
 
-@dataclass(frozen=True, slots=True)
-class ChangeLines:
+class ChangeLines(Struct, frozen=True):
     """Docker commands that are one change."""
 
     lines: tuple[str, ...]

@@ -5,8 +5,9 @@ Titles, keys and their order are those of ``tui.frame.tabs``, which the skeleton
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from types import MappingProxyType
+
+from msgspec import Struct
 
 from backends.model import Kind
 from tui.frame.tabs import MORE, TABS
@@ -18,8 +19,7 @@ _SERVICE = frozenset({Kind.SERVICE})
 _TRAFFIC = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER})
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class View:
+class View(Struct, frozen=True, kw_only=True):
     """List view or page."""
 
     id: str

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import BLANK, Line
 
 
-@dataclass(frozen=True, slots=True)
-class Block:
+class Block(Struct, frozen=True):
     """Titled block whose rows are cut to its width."""
 
     title: str

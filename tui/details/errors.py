@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from backends.model import Key, Kind, Snapshot, Task
 from backends.state.relations import relations
@@ -22,8 +23,7 @@ _ERRORS = 3
 LOG_LINES, _LOG_ROWS = 20, 6
 
 
-@dataclass(frozen=True, slots=True)
-class LastWords:
+class LastWords(Struct, frozen=True):
     """The end of a task's log; ``problem`` is why it cannot be read."""
 
     lines: tuple[str, ...] = ()

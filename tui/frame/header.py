@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from backends.model import Kind, Link, LinkState
 from backends.state.health import quorum
@@ -21,8 +21,7 @@ ROOMY = 140
 _SIGNS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
 
 
-@dataclass(frozen=True, slots=True)
-class HeaderItem:
+class HeaderItem(Struct, frozen=True):
     """A part of a one-row bar: what it says, the act a click means, and when it is dropped for lack of room."""
 
     row: Line
@@ -30,8 +29,7 @@ class HeaderItem:
     drop: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Header:
+class Header(Struct, frozen=True):
     """Row 0 as it is to be shown."""
 
     left: tuple[HeaderItem, ...]

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 #: Sizes of the detail pane, in the order of ``v``.
 DETAIL_SIZES = ("normal", "bigger", "off")
 
 
-@dataclass(frozen=True, slots=True)
-class Layout:
+class Layout(Struct, frozen=True):
     """Sizes in cells. ``detail_width`` is 0 where the detail is not beside the list, ``detail_height`` 0 where
     it is not below it."""
 

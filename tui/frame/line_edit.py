@@ -7,7 +7,9 @@ The keys are those of readline and of Docker's users' shells: ``ctrl+a/e`` ends,
 from __future__ import annotations
 
 import unicodedata
-from dataclasses import dataclass, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 
 def is_typed(text: str) -> bool:
@@ -16,8 +18,7 @@ def is_typed(text: str) -> bool:
     return text.isprintable() or all(one.isprintable() or unicodedata.category(one) == "Zs" for one in text)
 
 
-@dataclass(frozen=True, slots=True)
-class LineEdit:
+class LineEdit(Struct, frozen=True):
     """Text and the place of the cursor in it (0 is before the first character)."""
 
     text: str = ""

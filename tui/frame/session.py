@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
 
+from msgspec import Struct
+
 from backends.api import Cluster
 from tui.frame.questions import QuestionDesk
 from tui.look.tokens import Choice
@@ -55,8 +57,7 @@ class Session:
     """Called once the first list stands on the screen: what is heavy may be read now."""
 
 
-@dataclass(frozen=True, slots=True)
-class ContextRow:
+class ContextRow(Struct, frozen=True):
     """Docker context to choose from. ``problem`` says why it cannot be used, or is empty."""
 
     name: str

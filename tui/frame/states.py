@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from enum import Enum
+
+from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
 from tui.frame import tabs, titles
@@ -44,8 +45,7 @@ def state_of(snapshot: Snapshot) -> ScreenState:
     return _OF_LINK[link.state]
 
 
-@dataclass(frozen=True, slots=True)
-class WholeScreen:
+class WholeScreen(Struct, frozen=True):
     """A state that takes the whole page."""
 
     title: str

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, MutableMapping
-from dataclasses import dataclass
 from enum import StrEnum
 from functools import lru_cache
 from typing import Final
 
+from msgspec import Struct
 from rich.color import Color
 from rich.style import Style
 
@@ -24,8 +24,7 @@ class Depth(StrEnum):
     MONO = "none"
 
 
-@dataclass(frozen=True, slots=True)
-class Choice:
+class Choice(Struct, frozen=True):
     """Colour depth and background, as detected or chosen by the user."""
 
     depth: Depth = Depth.TRUE

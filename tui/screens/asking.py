@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from tui.details.machines.reach import question_of
 from tui.frame.hearing import CAUSE, Cause
@@ -22,8 +24,7 @@ if TYPE_CHECKING:
 ASKED_FOR = 60.0
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Late:
+class Late(Struct, frozen=True, eq=False):
     """A question that came when its keys were wanted elsewhere."""
 
     question: Asked | Content

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import cached_property
 from typing import cast
 
+from msgspec import Struct
 from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
@@ -25,8 +25,7 @@ WIDTH = 104
 ROOMY = 120
 
 
-@dataclass(frozen=True, slots=True)
-class Button:
+class Button(Struct, frozen=True):
     """Button; ``act`` is given to :meth:`Content.chosen`."""
 
     label: str

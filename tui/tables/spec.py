@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+from msgspec import Struct
+
 from backends.api import Json
 from backends.model import Changes, Key, Kind, Snapshot
 from backends.model.load import Load
@@ -90,8 +92,7 @@ class Column(Generic[R]):
     """Columns of one group are shown first, wide ones too, while the list is sorted by one of them."""
 
 
-@dataclass(frozen=True, slots=True)
-class Detail:
+class Detail(Struct, frozen=True):
     """Content of the detail pane for a row: a description in words, not JSON."""
 
     title: str

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from msgspec import Struct
 from textual import events
 from textual.message import Message
 from textual.strip import Strip
@@ -15,8 +15,7 @@ from tui.widgets.paint import painter_of
 from tui.widgets.picture import Picture
 
 
-@dataclass(frozen=True, slots=True)
-class BarItem:
+class BarItem(Struct, frozen=True):
     """A piece of a bar."""
 
     row: Line
@@ -26,8 +25,7 @@ class BarItem:
     """Order of dropping for lack of room: 1 goes first, 0 stays (and is cut at last)."""
 
 
-@dataclass(frozen=True, slots=True)
-class Placed:
+class Placed(Struct, frozen=True):
     """Item with its position."""
 
     item: BarItem

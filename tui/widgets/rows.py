@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from typing import Any, NamedTuple
+
+from msgspec import Struct
 
 from tui.tables.spec import Column, Moment, TableSpec
 from tui.text.fit import fit, head, line_width, width, wrap_line
@@ -113,8 +114,7 @@ def head_line(slots: Sequence[Slot], sort: str, up: bool) -> Line:
     return tuple(out)
 
 
-@dataclass(frozen=True, slots=True)
-class RenderedRow:
+class RenderedRow(Struct, frozen=True):
     """Rendered row: its cells (each as wide as its slot) and the lines below it, without cursor and mark."""
 
     cells: tuple[Line, ...]

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 
+from msgspec import Struct
 from textual.message import Message
 from textual.strip import Strip
 
@@ -14,8 +14,7 @@ from tui.widgets.paint import painter_of
 from tui.widgets.picture import Picture
 
 
-@dataclass(frozen=True, slots=True)
-class _Title:
+class _Title(Struct, frozen=True):
     left: Line = ()
     right: Line = ()
     active: bool = False

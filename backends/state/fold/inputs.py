@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
+from msgspec import Struct
+
 from backends.model import ClockOffset, EngineInfo, Event, Kind, Link, Network, Swarm, Value
 
 #: Kinds that each node has for itself; networks are of either sort, by their scope.
@@ -26,8 +28,7 @@ class Dirty(NamedTuple):
     """Node whose engine reported it."""
 
 
-@dataclass(frozen=True, slots=True)
-class Scope:
+class Scope(Struct, frozen=True):
     """Request of a partial listing; objects in it that the answer lacks are gone."""
 
     ids: frozenset[str] = frozenset()
@@ -36,8 +37,7 @@ class Scope:
     """Services of which all tasks are listed."""
 
 
-@dataclass(frozen=True, slots=True)
-class Listing:
+class Listing(Struct, frozen=True):
     """Answer to a listing."""
 
     kind: Kind
@@ -65,8 +65,7 @@ class EngineEvents:
     """True if they happened before the stream was opened: the listings that follow are newer."""
 
 
-@dataclass(frozen=True, slots=True)
-class EngineTold:
+class EngineTold(Struct, frozen=True):
     """Info of an engine. ``primary`` is the one we are started on."""
 
     info: EngineInfo
@@ -74,16 +73,14 @@ class EngineTold:
     primary: bool = True
 
 
-@dataclass(frozen=True, slots=True)
-class SwarmTold:
+class SwarmTold(Struct, frozen=True):
     """Settings of the swarm."""
 
     swarm: Swarm
     at: float
 
 
-@dataclass(frozen=True, slots=True)
-class Inspected:
+class Inspected(Struct, frozen=True):
     """Network with its endpoints."""
 
     network: Network
@@ -92,23 +89,20 @@ class Inspected:
     """Node whose engine answered; it knows its own endpoints only."""
 
 
-@dataclass(frozen=True, slots=True)
-class LinkChanged:
+class LinkChanged(Struct, frozen=True):
     """Connection state of an engine. ``node_id`` empty is the one we are started on."""
 
     link: Link
     node_id: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class ManagerTrouble:
+class ManagerTrouble(Struct, frozen=True):
     """Reason why the swarm's objects cannot be read, or are old; empty when they can."""
 
     text: str
 
 
-@dataclass(frozen=True, slots=True)
-class ClockChanged:
+class ClockChanged(Struct, frozen=True):
     """Setback of an engine's clock: no known time counts as later than ``at``, its present time."""
 
     at: float
@@ -116,23 +110,20 @@ class ClockChanged:
     primary: bool = True
 
 
-@dataclass(frozen=True, slots=True)
-class ClockMeasured:
+class ClockMeasured(Struct, frozen=True):
     """Offset of an engine's clock from ours, by which later events are ordered."""
 
     clock: ClockOffset
     node_id: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class NodeLeft:
+class NodeLeft(Struct, frozen=True):
     """Removal of a node from the swarm: its engine is not asked again, and its own objects are no longer shown."""
 
     node_id: str
 
 
-@dataclass(frozen=True, slots=True)
-class StreamMark:
+class StreamMark(Struct, frozen=True):
     """End or return of an engine's event stream."""
 
     at: float
@@ -141,8 +132,7 @@ class StreamMark:
     node_id: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Gap:
+class Gap(Struct, frozen=True):
     """Time span in which events of an engine may be missing."""
 
     start: float

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import combinations
+
+from msgspec import Struct
 
 from backends.model import Kind
 from backends.state.wording import listing
@@ -25,8 +27,7 @@ _MOST = 4
 _ROOM = 76
 
 
-@dataclass(frozen=True, slots=True)
-class Clash:
+class Clash(Struct, frozen=True):
     """Two actions that want one key in one view, or a key that cannot be used."""
 
     where: str

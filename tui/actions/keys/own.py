@@ -8,16 +8,16 @@ id); the keymap finds the action, and footer, help, palette, ``docs/keys.md`` an
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from types import MappingProxyType
+
+from msgspec import Struct
 
 from tui.actions.keys.names import SIGNS, display, normal
 from tui.actions.runs import Calls
 from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class KeyMode:
+class KeyMode(Struct, frozen=True, kw_only=True):
     """State of a page in which it has keys of its own; the part of its id before a dot is a mode that holds as well."""
 
     id: str

@@ -10,10 +10,11 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from functools import partial
 from operator import ge, gt, le, lt
 from typing import Any, cast
+
+from msgspec import Struct
 
 from backends.model import Kind, Snapshot
 from tui.actions.line.near import nearest
@@ -50,8 +51,7 @@ _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net"
 _KEPT = 50_000
 
 
-@dataclass(frozen=True, slots=True)
-class Filter:
+class Filter(Struct, frozen=True):
     """Filter text, parsed for one list."""
 
     predicate: Test

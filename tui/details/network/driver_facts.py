@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from backends.state.drivers import purpose
 
 
-@dataclass(frozen=True, slots=True)
-class DriverFact:
+class DriverFact(Struct, frozen=True):
     """Explanation of a driver, in whole sentences."""
 
     name: str

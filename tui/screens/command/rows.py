@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from tui.frame.titles import keys
 from tui.look.symbols import sym
@@ -19,8 +20,7 @@ if TYPE_CHECKING:
 MOST = 6
 
 
-@dataclass(frozen=True, slots=True)
-class Shown:
+class Shown(Struct, frozen=True):
     """State of the ``:`` line, as its rows show it."""
 
     text: str
