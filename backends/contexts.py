@@ -7,7 +7,6 @@ name>/meta.json``, ``contexts/tls/<same>/docker``) is that of docker/cli ``cli/c
 
 from __future__ import annotations
 
-import hashlib
 import os
 import re
 import stat
@@ -257,6 +256,8 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     if name == DEFAULT_CONTEXT:
         return _default(env, home)
     store = docker_config.folder(env, home) / "contexts"
+    import hashlib
+
     digest = hashlib.sha256(name.encode("utf-8", "surrogatepass")).hexdigest()
     try:
         data = _read_meta(store / "meta" / digest / "meta.json")

@@ -28,7 +28,10 @@ packages=$("$dir/bin/python" -c 'import sysconfig; print(sysconfig.get_path("pur
 echo ../../../.. >"$packages/dnet-tui.pth"
 cat >"$dir/bin/dnet-tui" <<'SCRIPT'
 #!/bin/sh
-exec "$(dirname "$(readlink -f "$0")")/python" -P -m tui "$@"
+self=$0
+case $self in */*) ;; *) self=./$self ;; esac
+if [ -L "$self" ]; then self=$(readlink -f "$self"); fi
+exec "${self%/*}/python" -P -m tui "$@"
 SCRIPT
 chmod 755 "$dir/bin/dnet-tui"
 # The compiled form is written now: without it the first start takes half a second more.

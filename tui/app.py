@@ -12,7 +12,7 @@ from rich.console import RenderableType
 from textual.app import App, SystemCommand
 from textual.command import Provider
 from textual.driver import Driver
-from textual.events import Key
+from textual.events import Event, Key, Paste
 from textual.screen import Screen
 
 from backends.errors import BackendError
@@ -20,12 +20,15 @@ from backends.model import LinkState
 from tui.actions.keys.keymap import Keymap
 from tui.actions.views import PAGE_IDS
 from tui.bridge import INTERVAL, Bridge, Frame
+from tui.frame.driver import FrameDriver
 from tui.frame.session import Composer, Session
 from tui.frame.states import demo_reason, no_engine
 from tui.look.themes import install
 from tui.look.tokens import Choice, palette
 from tui.places import Place
 from tui.screens.main import MainScreen
+from tui.screens.painting import paint_now
+from tui.start.takeover import Takeover
 from tui.tables.spec import Moment
 from tui.terminal.clipboard import wrapped
 from tui.widgets.paint import Painter
@@ -72,11 +75,12 @@ class DnetApp(App[object], inherit_bindings=False):
         look: Look | None = None,
         demo_if_none: bool = False,
         problems: Sequence[str] = (),
-        driver_class: type[Driver] | None = None,
+        takeover: Takeover | None = None,
     ) -> None:
-        """``problems`` are sentences about the configuration, said at the start."""
+        """``problems`` are sentences about the configuration, said at the start. ``takeover`` is given in a real
+        terminal."""
         self.look = look or Look()
-        super().__init__(driver_class=driver_class, ansi_color=self.look.choice.ansi)
+        super().__init__(driver_class=FrameDriver, ansi_color=self.look.choice.ansi)
         self.session = session
         self.composer = composer
         install(self, self.look.choice)
@@ -87,6 +91,7 @@ class DnetApp(App[object], inherit_bindings=False):
         self.leaving: Callable[[int], None] | None = None
         """Is told the exit code as soon as it is known that the program will end."""
         self._start = start
+        self._takeover = takeover
         self._demo_if_none = demo_if_none
         self._problems = problems
         self._bridge: Bridge | None = None
@@ -99,6 +104,27 @@ class DnetApp(App[object], inherit_bindings=False):
     def get_default_screen(self) -> Screen[None]:
         """The main screen takes the place of Textual's empty one."""
         return self.main
+
+    def _build_driver(self, headless: bool, inline: bool, mouse: bool, size: tuple[int, int] | None) -> Driver:
+        driver = super()._build_driver(headless, inline, mouse, size)
+        if self._takeover is not None and isinstance(driver, FrameDriver):
+            self._takeover.prepare(driver)
+        return driver
+
+    async def on_event(self, event: Event) -> None:
+        """Keys and pastes wait for the takeover, and take a short way to the main screen."""
+        typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
+        if typed and self._takeover is not None:
+            self._takeover.keys.append(event)
+        elif typed and self.screen is self.main:
+            self.deliver(event)
+        else:
+            await super().on_event(event)
+
+    def deliver(self, event: Event) -> None:
+        """Passes a key or a paste on. No widget of the main screen takes any, and each on the way would cost time."""
+        self.app_focus = True
+        (self.main if self.screen is self.main else self.focused or self.screen)._forward_event(event)
 
     def copy_to_clipboard(self, text: str) -> None:
         """By OSC 52, which passes through SSH, and through what else is known to be in between."""
@@ -118,8 +144,19 @@ class DnetApp(App[object], inherit_bindings=False):
         """Begins to connect; the first frame shows that it does."""
         if self._problems:
             self.main.toast.say("  ".join(self._problems), "warn")
-        await self._begin()
+        if self._takeover is None or self._takeover.snapshot is None:
+            await self._begin()
+        if self._takeover is not None:
+            self.main.begin(self._take_over(self._takeover), "the start")
         self.set_timer(SETTLE, _settle)
+
+    async def _take_over(self, takeover: Takeover) -> None:
+        try:
+            await takeover.run(self.main)
+        finally:
+            self._takeover = None
+        if self._bridge is None:
+            await self._begin()
 
     async def _begin(self) -> None:
         cluster = self.session.cluster
@@ -137,6 +174,8 @@ class DnetApp(App[object], inherit_bindings=False):
         """The cluster as it is known now, with all that drawing depends on."""
         session = self.session
         snapshot, nodes = session.cluster.snapshot, session.cluster.nodes
+        if self._takeover is not None and self._bridge is None:
+            snapshot = self._takeover.snapshot or snapshot
         reach = {}
         if nodes is not None:
             reach = {node_id: found for node_id in snapshot.links if (found := nodes.reach(node_id)) is not None}
@@ -164,6 +203,7 @@ class DnetApp(App[object], inherit_bindings=False):
                 return
         if self.main.is_mounted:
             self.main.frame(frame)
+            paint_now(self.main)
             self._shown(frame.moment)
         else:
             self._missed = True

@@ -244,7 +244,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _run(options: StartOptions) -> int:
-    from tui.skeleton import Skeleton
+    from tui.start.skeleton import Skeleton
 
     skeleton = Skeleton(options)
     skeleton.show()
@@ -253,9 +253,12 @@ def _run(options: StartOptions) -> int:
         import gc
 
         gc.disable()
+        from tui.start.first_answers import first_answers
+
+        prefetch = first_answers(options)
         from tui.compose import run
 
-        return run(options, skeleton)
+        return run(options, skeleton, prefetch)
     except KeyboardInterrupt:
         return 130
     except UsageError as problem:

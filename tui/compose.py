@@ -18,6 +18,7 @@ from tui.cli import StartOptions, UsageError
 from tui.frame.questions import QuestionDesk
 from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
+from tui.start.first_answers import first_kinds
 
 if TYPE_CHECKING:
     from backends.api import Cluster, Interest, Transport
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from tui.config import AlarmSettings, Settings
     from tui.config_nodes import NodeMappings
     from tui.look.tokens import Choice
-    from tui.skeleton import Skeleton
+    from tui.start.skeleton import Skeleton
 
 _log = logging.getLogger("dnet")
 
@@ -63,7 +64,7 @@ class Composition:
         demo = self._options.demo or self._options.scene
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
-    def first(self) -> tuple[Session, bool]:
+    def first(self, prefetch: Prefetch | None = None) -> tuple[Session, bool]:
         """The session to start with, and whether the demo should take its place if no engine answers."""
         options = self._options
         if options.demo or options.scene:
@@ -73,7 +74,7 @@ class Composition:
         except BackendError as error:
             name = options.host or options.context or os.environ.get("DOCKER_HOST", "") or "the engine"
             return self._refused(name, error), options.demo_if_none
-        return self._session(spec, _prefetched(spec, options.view)), options.demo_if_none
+        return self._session(spec, prefetch), options.demo_if_none
 
     @property
     def tools_image(self) -> str:
@@ -185,43 +186,7 @@ def _first_interest(view: str) -> Interest:
     from backends.api import Interest
     from backends.model import Kind
 
-    return Interest(kinds=frozenset(Kind(kind) for kind in _first_kinds(view)))
-
-
-#: Kinds that views are made of beside those that all need, where it is not the one they are named after; a test holds
-#: them together with the lists.
-_BESIDE = {
-    "": {"container"},
-    "overview": {"container"},
-    "nodes": {"task"},
-    "endpoints": {"container"},
-    "names": {"task", "container"},
-    "ports": {"container"},
-    "top": {"container"},
-    "volumes": {"volume", "container"},
-    "images": {"image", "container"},
-    "stacks": {"config", "secret"},
-    "tree": {"task", "config", "secret", "volume"},
-    "grid": {"task"},
-    "disk": {"image", "volume", "container"},
-}
-
-
-def _first_kinds(view: str) -> set[str]:
-    """Kinds that the first frame of a view is made of, as ``backends.engine.listings`` names them."""
-    from backends.engine.listings import LISTINGS
-
-    return {"node", "service", "network"} | (_BESIDE.get(view, {view.removesuffix("s")}) & LISTINGS.keys())
-
-
-def _prefetched(spec: EndpointSpec, view: str) -> Prefetch | None:
-    """Asks for what the first frame needs before anything heavy is imported."""
-    if spec.scheme != "unix":
-        return None
-    from backends.engine.listings import INFO, LISTINGS, SWARM, VERSION
-    from backends.engine.prefetch import prefetch
-
-    return prefetch(spec.path, [VERSION, INFO, SWARM, *(LISTINGS[kind] for kind in sorted(_first_kinds(view)))])
+    return Interest(kinds=frozenset(Kind(kind) for kind in first_kinds(view)))
 
 
 def choice(theme: str, config: Settings, options: StartOptions) -> Choice:
@@ -237,7 +202,7 @@ def choice(theme: str, config: Settings, options: StartOptions) -> Choice:
     return detect(os.environ, "auto" if name == "ansi" else name, color)
 
 
-def run(options: StartOptions, skeleton: Skeleton) -> int:
+def run(options: StartOptions, skeleton: Skeleton, prefetch: Prefetch | None) -> int:
     """Composes and runs the application; returns the exit code."""
     from tui.config import keymap_of, load_here
 
@@ -248,18 +213,23 @@ def run(options: StartOptions, skeleton: Skeleton) -> int:
             raise UsageError(f"there is no scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
     config, problems = load_here()
     composition = Composition(options, config)
-    session, demo_if_none = composition.first()
+    session, demo_if_none = composition.first(prefetch)
     unlogged = logfile.begin(options)
 
     from tui.look.tokens import prepare, wants_ascii
+    from tui.places import Place
+    from tui.start.opening import Opening
 
     chosen = choice("", config, options)
     prepare(chosen, os.environ)  # before Textual is imported: it reads the environment then
 
+    start, ascii = Place(options.view or "overview"), wants_ascii(os.environ, "yes" if options.ascii else config.ascii)
+    opening = Opening(skeleton, session, start, chosen, ascii, config)
+    opening.load(prefetch, _first_interest(options.view).kinds)
+
     from tui.app import DnetApp, Look
     from tui.ending import bound
-    from tui.frame.driver import FrameDriver
-    from tui.places import Place
+    from tui.start.takeover import Takeover
 
     keymap, clashes = keymap_of(config)
     # Problems that close the guards come first.
@@ -270,23 +240,19 @@ def run(options: StartOptions, skeleton: Skeleton) -> int:
     wrong += filter(None, [unlogged])
     for problem in wrong:
         _log.warning("configuration: %s", problem)
-    look = Look(
-        choice=chosen,
-        ascii=wants_ascii(os.environ, "yes" if options.ascii else config.ascii),
-        interval=_SLOW if config.slow_link else 1 / config.fps,
-    )
+    look = Look(choice=chosen, ascii=ascii, interval=_SLOW if config.slow_link else 1 / config.fps)
     app = DnetApp(
         session,
         composition,
         keymap,
-        start=Place(options.view or "overview"),
+        start=start,
         look=look,
         demo_if_none=demo_if_none,
         problems=_said(wrong),
-        driver_class=FrameDriver,
+        takeover=Takeover(opening),
     )
     ending = bound(app, skeleton, options)
-    app.run(mouse=config.mouse)
+    opening.run(app.run_async(mouse=config.mouse))
     ending.over()
     skeleton.left()
     if app.crash is not None:

@@ -13,7 +13,7 @@ from tui.cli import crashed
 if TYPE_CHECKING:
     from tui.app import DnetApp
     from tui.cli import StartOptions
-    from tui.skeleton import Skeleton
+    from tui.start.skeleton import Skeleton
 
 _log = logging.getLogger(__name__)
 #: Seconds that connections, threads and widgets have to end by themselves.

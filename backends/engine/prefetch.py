@@ -6,6 +6,7 @@ needs for a listing of a thousand containers.
 
 from __future__ import annotations
 
+import io
 import socket
 import struct
 import threading
@@ -49,6 +50,11 @@ class Prefetch:
         the first picture. A missing or bad answer ends the wait."""
         self._answers = answers
         self._lock = threading.Lock()
+
+    @property
+    def arrived(self) -> bool:
+        """True once every answer has come, or failed."""
+        return all(answer.done.is_set() for answer in self._answers.values())
 
     def has(self, path: str) -> bool:
         """Tells whether ``path`` was requested and not taken yet."""
@@ -137,7 +143,7 @@ class PartialAnswer:
         self.whole = False
         """True once its framing shows that it is complete."""
         self._head = b""
-        self._body: list[bytes] = []
+        self._body = io.BytesIO()  # grows in place and is not copied at the end
         self._size = 0
         self._begun = False
         self._chunks: Chunked | None = None
@@ -166,8 +172,7 @@ class PartialAnswer:
             except BadAnswer as error:
                 raise ValueError("no good answer") from error
             self.whole = self._chunks.ended
-        self._body.append(data)
-        self._size += len(data)
+        self._size += self._body.write(data)
         if self._size > _LARGEST:
             raise ValueError("the answer is too large")
         if self._length is not None:
@@ -178,7 +183,7 @@ class PartialAnswer:
         framed = self._chunks is not None or self._length is not None
         if not self._begun or (framed and not self.whole):
             raise ValueError("the answer is cut off")
-        return b"".join(self._body)
+        return self._body.getvalue()
 
     def _begin(self, head: bytes) -> None:
         self._begun = True

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import cache
 from typing import NamedTuple
 
 from backends.model import Attachment, Container, ContainerMount, PortBinding
-from backends.wire.common import StringPool
 from backends.wire.lenient import Many, StrList, StrMap, Wire
 
 #: Label of the containers that dnet-tui itself starts for a moment; lists leave them out.
@@ -121,26 +121,24 @@ def container_name(names: list[str] | None) -> str:
     return own.removeprefix("/")
 
 
-def attachments(networks: dict[str, EndpointSettings | None] | None, pool: StringPool) -> tuple[Attachment, ...]:
+def attachments(networks: dict[str, EndpointSettings | None] | None) -> tuple[Attachment, ...]:
     """Returns the endpoints of a container, in the engine's order."""
-    if not networks:
-        return ()
-    share = pool.text
-    return tuple(
-        Attachment(
-            network=share(name),
-            network_id=share(end.NetworkID),
-            endpoint_id=end.EndpointID,
-            ipv4=end.IPAddress,
-            prefix=end.IPPrefixLen,
-            ipv6=end.GlobalIPv6Address,
-            gateway=share(end.Gateway),
-            mac=end.MacAddress,
-            aliases=tuple(end.Aliases or end.DNSNames or ()),
-        )
-        for name, end in networks.items()
-        if end is not None
-    )
+    found: tuple[Attachment, ...] = ()
+    for name, end in (networks or {}).items():
+        if end is not None:
+            attachment = Attachment(
+                network=name,
+                network_id=end.NetworkID,
+                endpoint_id=end.EndpointID,
+                ipv4=end.IPAddress,
+                prefix=end.IPPrefixLen,
+                ipv6=end.GlobalIPv6Address,
+                gateway=end.Gateway,
+                mac=end.MacAddress,
+                aliases=tuple(end.Aliases or end.DNSNames or ()),
+            )
+            found += (attachment,)
+    return found
 
 
 def mounts(found: list[Mount] | None) -> tuple[ContainerMount, ...]:
@@ -171,16 +169,13 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
 
     Raises ``BadAnswer`` where ``data`` is no listing.
     """
-    pool = StringPool()
-    share = pool.text
-    seen: dict[str, Status] = {}
+    share = cache(str)  # equal texts become one object; msgspec does that for the keys of labels
+    status = cache(parse)
     result = []
     for c in _CONTAINERS.decode(data):
         if not c.Id or (c.Labels and HELPER in c.Labels):
             continue
-        told = seen.get(c.Status)
-        if told is None:
-            told = seen[c.Status] = parse(c.Status)
+        told = status(c.Status)
         health = told.health
         if c.Health is not None:  # since API 1.52
             health = c.Health.Status if c.Health.Status in _HEALTHS else ""
@@ -198,11 +193,11 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
                 health=share(health),
                 exit_code=told.exit_code,
                 status=share(c.Status),
-                labels=pool.map(c.Labels),
+                labels=c.Labels or {},
                 ports=_ports(c.Ports, share) if c.Ports else (),
-                networks=attachments(c.NetworkSettings.Networks, pool) if c.NetworkSettings else (),
+                networks=attachments(c.NetworkSettings.Networks) if c.NetworkSettings else (),
                 network_mode=share(c.HostConfig.NetworkMode) if c.HostConfig else "",
-                mounts=mounts(c.Mounts),
+                mounts=mounts(c.Mounts) if c.Mounts else (),
             )
         )
     return result

@@ -5,7 +5,6 @@ from __future__ import annotations
 from backends.api import Json
 from backends.model import ContainerDetail, HealthProbe
 from backends.wire import rfc3339
-from backends.wire.common import StringPool
 from backends.wire.container import EndpointSettings, Mount, attachments, mounts
 from backends.wire.lenient import StrList, StrMap, Wire, convert
 
@@ -171,7 +170,7 @@ def container_detail(json: Json) -> ContainerDetail:
         log_driver=log.Type,
         log_options=log.Config or {},
         mounts=mounts(c.Mounts),
-        networks=attachments(net.Networks, StringPool()),
+        networks=attachments(net.Networks),
         network_mode=host.NetworkMode,
         dns=tuple(host.Dns or ()),
         dns_search=tuple(host.DnsSearch or ()),

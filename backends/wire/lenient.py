@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import types
 from collections.abc import Iterator
+from functools import cached_property
 from typing import Any, Generic, TypeVar, Union, get_args, get_origin
 
 import msgspec
@@ -99,7 +100,10 @@ class One(Generic[_W]):
 
     def __init__(self, wanted: type[_W]) -> None:
         self._wanted = wanted
-        self._decoder = msgspec.json.Decoder(wanted)
+
+    @cached_property
+    def _decoder(self) -> msgspec.json.Decoder[_W]:
+        return msgspec.json.Decoder(self._wanted)
 
     def decode(self, data: bytes | msgspec.Raw) -> _W:
         """Decodes the object, leaving odd parts out; raises ``BadAnswer`` for anything else."""

@@ -34,10 +34,12 @@ class Client:
     controlling: bool = False
     """Whether it wants a controlling terminal."""
 
-    def start(self, engine: BenchEngine, view: str = "containers", *, rows: int = 48) -> TerminalProgram:
-        """Starts it in 160 columns, without any configuration of the user's."""
+    def start(
+        self, engine: BenchEngine, view: str = "containers", *, columns: int = 160, rows: int = 48
+    ) -> TerminalProgram:
+        """Starts it without any configuration of the user's."""
         words, environment = self.command(engine, view)
-        return TerminalProgram(words, rows=rows, env=environment, controlling=self.controlling)
+        return TerminalProgram(words, columns=columns, rows=rows, env=environment, controlling=self.controlling)
 
 
 def listed(data: bytes) -> bool:

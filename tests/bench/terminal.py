@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import itertools
 import os
 import pty
 import re
@@ -93,6 +94,17 @@ class TerminalProgram:
                     return None
                 self._news.wait(left)
 
+    def pieces(self, offset: int) -> list[tuple[float, int]]:
+        """Time and size of each piece of output after an offset."""
+        marks = [(0.0, offset), *(mark for mark in self._marks if mark[1] > offset)]
+        return [(at, end - before) for (_, before), (at, end) in itertools.pairwise(marks)]
+
+    def rest(self, seconds: float = 0.2, longest: float = 2.0) -> None:
+        """Waits until nothing was written for ``seconds``."""
+        end = time.perf_counter() + longest
+        while time.perf_counter() < end and self.when(bool, offset=self.written, timeout=seconds) is not None:
+            pass
+
     def send(self, keys: bytes) -> float:
         """Types; the time just before."""
         now = time.perf_counter()
@@ -145,7 +157,7 @@ _CSI = re.compile(r"\x1b\[([0-?]*)[ -/]*([@-~])")
 def screen(data: bytes) -> str:
     """The screen of a terminal that got ``data`` from the beginning. A frame has only the cells that differ from those
     before, so that a word on the screen need not be one in the bytes. Only what dnet-tui sends is understood: moves
-    to a place and to the right, text, and the whole screen erased."""
+    to a place and to the right, text, and erasing."""
     shown: dict[int, dict[int, str]] = {}
     y = x = 1
     words = _CSI.split(data.decode("utf-8", "replace"))
@@ -159,6 +171,8 @@ def screen(data: bytes) -> str:
             y, x = (int(n or 1) for n in (numbers or ";").split(";"))
         elif final == "C":
             x += int(numbers or 1)
+        elif final == "X":
+            shown.setdefault(y, {}).update(dict.fromkeys(range(x, x + int(numbers)), " "))
         elif final == "J":
             shown.clear()
     return "\n".join(

@@ -33,7 +33,7 @@ def test_help_reads_no_interface() -> None:
 
 def test_the_skeleton_reads_the_standard_library_only() -> None:
     # WHEN the skeleton frame can be drawn
-    loaded = modules_after("import tui.skeleton, tui.cli")
+    loaded = modules_after("import tui.start.skeleton, tui.cli")
     # THEN nothing of weight was read: it must stand within milliseconds
     assert loaded & (HEAVY | {"textual", "rich", "msgspec", "asyncio", "dataclasses", "typing", "re", "json"}) <= {"re"}
 
@@ -99,11 +99,12 @@ async def main():
     from tui.config import Settings, keymap_of
     from tui.app import DnetApp
     from tui.places import Place
+    from tui.start.first_answers import first_answers
     seen = []
     async with FakeServer("quiet") as server:
         options = parse(["-H", f"unix://{{server.socket_path}}", "--view", "containers"])
         composition = Composition(options, Settings())
-        session, _ = composition.first()
+        session, _ = composition.first(first_answers(options))
         told = session.shown
         def shown():
             seen.append(sorted(HEAVY & {{name.partition(".")[0] for name in sys.modules}}))

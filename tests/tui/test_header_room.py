@@ -9,8 +9,8 @@ from tui.frame.header import header
 from tui.frame.session import Session
 from tui.frame.tally import Counts
 from tui.tables.spec import Moment
+from tui.text.bar import BarItem, place_items
 from tui.text.span import plain
-from tui.widgets.bar import BarItem, place_items
 
 BAD = (("down", "err", 1),)
 

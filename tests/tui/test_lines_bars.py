@@ -11,12 +11,14 @@ from textual.geometry import Region
 
 from tests.tui.widget_app import WidgetApp, screen_text
 from tui.look.tokens import Choice, palette
+from tui.text.bar import BarItem, place_items
 from tui.text.fit import line_width
+from tui.text.rule import rule_line
 from tui.text.span import Line, plain
-from tui.widgets.bar import Bar, BarItem, place_items
+from tui.widgets.bar import Bar
 from tui.widgets.events import EventStrip
 from tui.widgets.paint import Painter
-from tui.widgets.rule import TitleRule, VLine, rule_line
+from tui.widgets.rule import TitleRule, VLine
 
 
 def words(*texts: str) -> Line:

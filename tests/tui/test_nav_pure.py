@@ -10,10 +10,10 @@ from backends.model import Key, Kind
 from tests.unit.actions.support import WEB, swarm
 from tui.frame import tabs, titles
 from tui.frame.history import LIMIT, History
-from tui.frame.layout import DETAIL_SIZES, layout
+from tui.frame.layout import DETAIL_SIZES, layout, list_areas
 from tui.frame.line_edit import LineEdit
 from tui.places import Place
-from tui.screens.panes import list_regions
+from tui.screens.panes import regions_of
 from tui.text.span import plain
 
 TASKS = Place("tasks", (WEB,))
@@ -129,9 +129,7 @@ def test_panes_never_overlap_and_never_leave_the_screen(width: int, height: int,
     shape = layout(width, height, detail)
     body = max(0, height - 2 - (1 if shape.tabs else 0))
     # WHEN a list is laid out in it
-    regions = list_regions(
-        width, body, shape.detail_width, shape.detail_height, shape.events, shape.only_detail
-    ).values()
+    regions = regions_of(list_areas(width, body, shape, shape.events)).values()
     # THEN every cell belongs to one pane at most
     seen = [(x, y) for r in regions for x in range(r.x, r.right) for y in range(r.y, r.bottom)]
     assert len(seen) == len(set(seen))

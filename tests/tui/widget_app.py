@@ -10,8 +10,9 @@ from textual.widget import Widget
 from tests.unit.tables.table_sample import PLACE, Thing, World, by_group, errors
 from tui.look.themes import install
 from tui.look.tokens import Choice, palette
+from tui.text.bar import BarItem
 from tui.text.span import Line
-from tui.widgets.bar import Bar, BarItem
+from tui.widgets.bar import Bar
 from tui.widgets.events import EventStrip
 from tui.widgets.lines import LinesView
 from tui.widgets.paint import Painter

@@ -13,7 +13,7 @@ import pytest
 from tui.cli import StartOptions, parse
 from tui.look.colors import INDEX, TRUE
 from tui.look.tokens import Depth, detect, wants_ascii
-from tui.skeleton import COLOURS, Skeleton, _ascii, _Ink, configured, frame
+from tui.start.skeleton import COLOURS, Skeleton, _ascii, _Ink, configured, frame
 
 UTF8 = {"LANG": "C.UTF-8", "TERM": "xterm-256color"}
 
@@ -115,7 +115,7 @@ def test_the_terminal_is_given_back_as_it_was(monkeypatch: pytest.MonkeyPatch) -
     try:
         os.dup2(slave, 0)
         os.dup2(slave, 1)
-        monkeypatch.setattr("tui.skeleton._write", lambda text: os.write(1, text.encode()))
+        monkeypatch.setattr("tui.start.skeleton.write", lambda text: os.write(1, text.encode()))
         before = termios.tcgetattr(0)
         # WHEN the skeleton was shown and the program ends
         skeleton = Skeleton(StartOptions())

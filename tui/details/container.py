@@ -23,10 +23,11 @@ from tui.text.span import Line, line
 
 def container_name(container: Container, snapshot: Snapshot) -> str:
     """Short name: ``webapp1.2`` for a task's container, else the container's own."""
-    task = relations(snapshot).task_of(container)
+    known = relations(snapshot)
+    task = known.task_of(container) if snapshot.tasks else None
     if task is not None:
-        return relations(snapshot).task_name(task)
-    return relations(snapshot).short_name(container.name, container.task_id) or container.id[:12]
+        return known.task_name(task)
+    return known.short_name(container.name, container.task_id) or container.id[:12]
 
 
 def is_past(container: Container, snapshot: Snapshot) -> bool:

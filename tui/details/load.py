@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from statistics import median
 
 from backends.model import Container, Key, Kind, Service, Task
 from backends.model.load import Load, NodeLoad
@@ -138,6 +137,8 @@ def replicas_block(sheet: Sheet, key: Key) -> None:
     found = sorted(replicas(moment.snapshot, key), key=lambda one: -one[1].cpu)
     if not found:
         return
+    from statistics import median
+
     middle, known = median(load.cpu for _, load in found), relations(moment.snapshot)
     named = [
         (known.task_name(one) if isinstance(one, Task) else container_name(one, moment.snapshot), one, load)

@@ -9,15 +9,16 @@ from backends.state.projects import is_plain
 from tui.actions.keys.footer import footer
 from tui.actions.views import VIEWS
 from tui.bridge import Frame
-from tui.frame import states, tabs, titles
-from tui.frame.header import folded_events, header
+from tui.frame import states, titles
+from tui.frame.header import folded_events, header, tab_items
 from tui.frame.states import ScreenState
 from tui.frame.tally import Tally
 from tui.look.symbols import sym
 from tui.screens.protocol import ScreenUi
 from tui.tables.spec import Moment
+from tui.text.bar import BarItem
 from tui.text.span import Line, line
-from tui.widgets.bar import Bar, BarItem
+from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
     from textual.timer import Timer
@@ -75,11 +76,7 @@ class Chrome:
         found = header(
             moment, screen.session, counts, screen.size.width, events=folded_events(total - self._seen_events)
         )
-        self.context_bar.show(
-            [BarItem(piece.row, piece.act, piece.drop) for piece in found.left],
-            [BarItem(piece.row, piece.act, piece.drop) for piece in found.right],
-            base=found.base,
-        )
+        self.context_bar.show(found.left, found.right, base=found.base)
 
     # Row 1
 
@@ -102,20 +99,8 @@ class Chrome:
         active = _tab_of(place.view, place.scope[0].kind if place.scope else None)
         if place.view == "form" and not place.scope:
             active = _list_of(place.argument)
-        width = screen.size.width
-        gap = "  " if width >= 120 else " "
-        items: list[BarItem] = [BarItem(((" ", ""),))]
-        for view, key, word, on in tabs.tab_labels(active, width):
-            short = word == "…"
-            if on:
-                text: Line = ((f" {key} {word} " if not short else f" {key}{word} ", "onaccent on_accent bold"),)
-            else:
-                text = ((f" {key}", "faint"), (f"{word} " if short else f" {word} ", "muted"))
-            if gap == "  ":
-                text = (*text, (" ", "muted"))
-            items.append(BarItem(text, f"tab:{view}", drop=2 if view == "more" else 0))
         right = [BarItem(self._outcome)] if self._outcome else []
-        self.tab_bar.show(items, right)
+        self.tab_bar.show(tab_items(active, screen.size.width), right)
 
     # The last row
 

@@ -12,8 +12,8 @@ _ALTERNATE, _PRIMARY = "\x1b[?1049h", "\x1b[?1049l"
 #: Around a frame, so that terminals show it in one go.
 _SYNC_START, _SYNC_END = "\x1b[?2026h", "\x1b[?2026l"
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
-#: The pointer's shape, the clipboard, a bell: these leave the cells alone.
-_HARMLESS = ("\x1b]", "\x1bP", "\x07")
+#: The pointer's shape, the clipboard, a bell, modes: these leave the cells alone.
+_HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
 
 
 class FrameDriver(LendingDriver):
@@ -26,9 +26,18 @@ class FrameDriver(LendingDriver):
     _sync = ""
     """``_SYNC_START`` while a frame was begun and nothing of it was written."""
 
+    held = False
+    """Whether frames are dropped: the first picture stays until the app's own is complete."""
+    _revealing = False
+
     @cached_property
-    def _memory(self) -> ScreenMemory:
+    def memory(self) -> ScreenMemory:
+        """The cells on the terminal."""
         return ScreenMemory()
+
+    def reveal(self) -> None:
+        """Ends ``held``. Of the next frame only what differs is sent, also where it is a whole one."""
+        self.held, self._revealing = False, True
 
     def write(self, data: str) -> None:
         """Writes a frame as far as it is new, anything else as it is; except the first entry into the alternate
@@ -40,7 +49,8 @@ class FrameDriver(LendingDriver):
                 super().write(data)
             self._sync = ""
         elif _FRAME.match(data):
-            new = self._memory.reduce(data, self._app.size.height)
+            new = "" if self.held else self.memory.reduce(data, 0 if self._revealing else self._app.size.height)
+            self._revealing = False
             if new:
                 super().write(self._sync + new)
                 self._sync = ""
@@ -49,11 +59,11 @@ class FrameDriver(LendingDriver):
         else:
             if data in (_ALTERNATE, _PRIMARY):
                 self.left = data == _PRIMARY
-            if not data.startswith(_HARMLESS):
-                self._memory.forget()
+            if data in (_ALTERNATE, _PRIMARY) or not data.startswith(_HARMLESS):
+                self.memory.forget()
             super().write(data)
 
     def resume_application_mode(self) -> None:
         """Somebody else drew on the terminal meanwhile."""
-        self._memory.forget()
+        self.memory.forget()
         super().resume_application_mode()

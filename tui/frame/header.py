@@ -1,4 +1,4 @@
-"""Row 0: whose swarm this is, how it stands with its managers, what is wrong, how fresh that is. Pure."""
+"""Row 0: whose swarm this is, how it stands with its managers, what is wrong, how fresh that is; the tabs. Pure."""
 
 from __future__ import annotations
 
@@ -7,13 +7,14 @@ from msgspec import Struct
 from backends.model import Kind, Link, LinkState
 from backends.state.health import quorum
 from tui.details.machines.reach import logins_waiting
-from tui.frame import states
+from tui.frame import states, tabs
 from tui.frame.session import Session
 from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Counts, by_class
 from tui.look.symbols import sym
 from tui.tables.spec import Moment
 from tui.text.ago import duration, plural
+from tui.text.bar import BarItem
 from tui.text.span import Line, Span, line
 
 #: From here on row 0 has words; below, it has signs and figures.
@@ -21,19 +22,11 @@ ROOMY = 140
 _SIGNS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
 
 
-class HeaderItem(Struct, frozen=True):
-    """A part of a one-row bar: what it says, the act a click means, and when it is dropped for lack of room."""
-
-    row: Line
-    act: str = ""
-    drop: int = 0
-
-
 class Header(Struct, frozen=True):
     """Row 0 as it is to be shown."""
 
-    left: tuple[HeaderItem, ...]
-    right: tuple[HeaderItem, ...]
+    left: tuple[BarItem, ...]
+    right: tuple[BarItem, ...]
     base: str
     """Style below it: ``on_prodbar`` in a context marked production."""
 
@@ -42,29 +35,29 @@ def header(moment: Moment, session: Session, counts: Counts, width: int, *, even
     """Row 0 at a width in cells. ``events`` is what the folded events strip would say, or empty."""
     roomy = width >= ROOMY
     gap = "   " if roomy else "  "
-    left = [HeaderItem(line(" ", ("dnet", "accent bold"), " "))]
-    left += [HeaderItem(chip) for chip in chips(session, short=not roomy)]
+    left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
+    left += [BarItem(chip) for chip in chips(session, short=not roomy)]
     if roomy or not session.demo:
-        left.append(HeaderItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
+        left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
     state = state_of(moment.snapshot)
     if state is ScreenState.LIVE:
         left += _about(moment, session, counts, roomy)
         left += _unanswered(moment, gap)
         if events:
-            left.append(HeaderItem(line(("events ", "muted"), events, gap), "events", 2))
+            left.append(BarItem(line(("events ", "muted"), events, gap), "events", 2))
     else:
-        left.append(HeaderItem(_trouble(moment, session, state)))
+        left.append(BarItem(_trouble(moment, session, state)))
     base = "on_prodbar" if session.mark == "production" else "on_surf"
-    right = [*_logins(moment, roomy), HeaderItem(line(" ", standing(moment, session, state), " "))]
+    right = [*_logins(moment, roomy), BarItem(line(" ", standing(moment, session, state), " "))]
     return Header(tuple(left), tuple(right), base)
 
 
-def _logins(moment: Moment, roomy: bool) -> list[HeaderItem]:
+def _logins(moment: Moment, roomy: bool) -> list[BarItem]:
     """``▲ Restart web? waits  A opens``, ``▲ 3 logins wait  A opens`` and ``ssh 5 of 7``."""
-    out: list[HeaderItem] = []
+    out: list[BarItem] = []
     if moment.joining:
         what = f"join of {moment.joining[0]} pending" if roomy and len(moment.joining) == 1 else "join pending"
-        out.append(HeaderItem(line((f" {sym('look')} {what}", "warn bold"), ("  :join", "strong bold"), "  ")))
+        out.append(BarItem(line((f" {sym('look')} {what}", "warn bold"), ("  :join", "strong bold"), "  ")))
     logins, key = logins_waiting(moment), moment.hint("A")
     count = logins + len(moment.asked)
     if count:
@@ -73,13 +66,13 @@ def _logins(moment: Moment, roomy: bool) -> list[HeaderItem]:
             what = moment.asked[0]
         words = f"{what} wait{'s' if count == 1 else ''}" if roomy else what
         opens: Line = ((f"  {key}", "strong bold"), (" opens" if roomy else "", "muted"))
-        out.append(HeaderItem(line((f" {sym('look')} {words}", "warn bold"), opens, "  "), f"key:{key}"))
+        out.append(BarItem(line((f" {sym('look')} {words}", "warn bold"), opens, "  "), f"key:{key}"))
     links = moment.snapshot.links
     if links and moment.reaching:
         live = sum(1 for link in links.values() if link.state is LinkState.LIVE)
         figures = f"{live} of {len(links)}" if roomy else f"{live}/{len(links)}"
         tone = "" if live == len(links) else "warn"
-        out.append(HeaderItem(line((" ssh ", "muted"), (figures, tone), " "), "nodes", drop=1))
+        out.append(BarItem(line((" ssh ", "muted"), (figures, tone), " "), "nodes", drop=1))
     return out
 
 
@@ -150,44 +143,42 @@ def _ordinal(number: int) -> str:
     return f"{number}" + {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
 
 
-def _about(moment: Moment, session: Session, counts: Counts, roomy: bool) -> list[HeaderItem]:
+def _about(moment: Moment, session: Session, counts: Counts, roomy: bool) -> list[BarItem]:
     snapshot = moment.snapshot
     gap = "   " if roomy else "  "
-    out = [HeaderItem(row, drop=4) for row in [_here(moment, roomy)] if row]
+    out = [BarItem(row, drop=4) for row in [_here(moment, roomy)] if row]
     if session.demo:
         words = "a made-up swarm; nothing here is real" if roomy else "a made-up swarm"
-        out.append(HeaderItem(line((words, "muted"), gap), drop=1))
+        out.append(BarItem(line((words, "muted"), gap), drop=1))
     if snapshot.engine is not None and not snapshot.in_swarm:
-        out.append(HeaderItem(line((f"{sym('look')} no swarm", "warn"), gap)))
+        out.append(BarItem(line((f"{sym('look')} no swarm", "warn"), gap)))
         if snapshot.containers:
             running = sum(1 for one in snapshot.containers.values() if one.state == "running")
             text = f"{running} of {len(snapshot.containers)} run" if roomy else f"{running}/{len(snapshot.containers)}"
-            out.append(HeaderItem(line(("containers " if roomy else "ctr ", "muted"), text, gap), "containers", 3))
+            out.append(BarItem(line(("containers " if roomy else "ctr ", "muted"), text, gap), "containers", 3))
         return out
     if snapshot.in_swarm and not snapshot.is_manager:
         state = snapshot.engine.swarm.state if snapshot.engine is not None else ""
         word = {"locked": "locked", "pending": "joining"}.get(state, "not a manager")
-        out.append(HeaderItem(line((f"{sym('look')} {word}", "warn bold"), gap)))
+        out.append(BarItem(line((f"{sym('look')} {word}", "warn bold"), gap)))
         return out
     row = _quorum(moment, roomy)
     if row:
-        out.append(HeaderItem(line(row, gap), "overview"))
+        out.append(BarItem(line(row, gap), "overview"))
     # A count with something wrong in it outlasts the name of this node, one without goes before.
     if snapshot.nodes:
         drop = 5 if counts.nodes else 2
-        out.append(HeaderItem(line(_count("nodes", len(snapshot.nodes), counts.nodes, roomy), gap), "nodes", drop))
+        out.append(BarItem(line(_count("nodes", len(snapshot.nodes), counts.nodes, roomy), gap), "nodes", drop))
     if snapshot.services or Kind.SERVICE in snapshot.listed:
         noun, drop = "services" if roomy else "svc", 6 if counts.services else 3
-        out.append(
-            HeaderItem(line(_count(noun, len(snapshot.services), counts.services, roomy), gap), "services", drop)
-        )
+        out.append(BarItem(line(_count(noun, len(snapshot.services), counts.services, roomy), gap), "services", drop))
     return out
 
 
-def _unanswered(moment: Moment, gap: str) -> list[HeaderItem]:
+def _unanswered(moment: Moment, gap: str) -> list[BarItem]:
     """Names what the engine fails to answer although it is connected: lists of that are as of its last answer."""
     problem = states.part_of_sentence(moment.snapshot.link.problem)
-    return [HeaderItem(line((f"{sym('look')} ", "warn"), (problem, "warn"), gap))] if problem else []
+    return [BarItem(line((f"{sym('look')} ", "warn"), (problem, "warn"), gap))] if problem else []
 
 
 def _here(moment: Moment, roomy: bool) -> Line:
@@ -234,3 +225,18 @@ def _count(noun: str, total: int, wrong: tuple[tuple[str, str, int], ...], roomy
 def folded_events(new: int) -> str:
     """Counts the events that came since the strip was last seen, for row 0 where the strip has no room."""
     return plural(new, "new", "new") if new else ""
+
+
+def tab_items(active: str, width: int) -> list[BarItem]:
+    """Row 1: the tabs, with that of the view ``active`` lit."""
+    items: list[BarItem] = [BarItem(((" ", ""),))]
+    for view, key, word, on in tabs.tab_labels(active, width):
+        short = word == "…"
+        if on:
+            text: Line = ((f" {key} {word} " if not short else f" {key}{word} ", "onaccent on_accent bold"),)
+        else:
+            text = ((f" {key}", "faint"), (f"{word} " if short else f" {word} ", "muted"))
+        if width >= 120:
+            text = (*text, (" ", "muted"))
+        items.append(BarItem(text, f"tab:{view}", drop=2 if view == "more" else 0))
+    return items

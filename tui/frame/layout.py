@@ -2,10 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import NamedTuple
+
 from msgspec import Struct
 
 #: Sizes of the detail pane, in the order of ``v``.
 DETAIL_SIZES = ("normal", "bigger", "off")
+#: Terminal width from which wide columns come in.
+WIDE = 200
+
+
+class Area(NamedTuple):
+    """Place of a pane on its page, in cells."""
+
+    x: int
+    y: int
+    width: int
+    height: int
 
 
 class Layout(Struct, frozen=True):
@@ -67,3 +81,77 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
     else:
         only_detail = detail == "bigger"
     return Layout(detail_width, detail_height, events, only_detail, tabs, frozenset(classes))
+
+
+def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:
+    """Divides the page of a list into its panes (ids ``rule list line detail-rule detail events-rule events``).
+
+    Beside each other: the list above the events on the left, the line, the detail over the full height. Else one
+    below the other. The list keeps at least three rows: events give way first, then the detail.
+    """
+    if width <= 0 or height <= 0:
+        return {}
+    detail_width, detail_height = (shape.detail_width, shape.detail_height) if detail else (0, 0)
+    if shape.only_detail and detail:
+        return {"detail-rule": Area(0, 0, width, 1), "detail": Area(0, 1, width, max(0, height - 1))}
+    if detail_width:
+        left = max(1, width - detail_width - 1)
+        right = width - left - 1
+        events = _fit(events, height - 4 - 1)
+        table = height - 1 - (events + 1 if events else 0)
+        areas = {
+            "rule": Area(0, 0, left, 1),
+            "list": Area(0, 1, left, table),
+            "line": Area(left, 0, 1, height),
+            "detail-rule": Area(left + 1, 0, right, 1),
+            "detail": Area(left + 1, 1, right, height - 1),
+        }
+        if events:
+            areas["events-rule"] = Area(0, 1 + table, left, 1)
+            areas["events"] = Area(0, 2 + table, left, events)
+        return areas
+    detail_height = _fit(detail_height, height - 4 - 1)
+    below = detail_height + 1 if detail_height else 0
+    events = _fit(events, height - 4 - below - 1)
+    table = max(0, height - 1 - below - (events + 1 if events else 0))
+    areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 1, width, table)}
+    y = 1 + table
+    if detail_height:
+        areas["detail-rule"] = Area(0, y, width, 1)
+        # Its text stands where that of the list does: one cell further in than beside the line.
+        areas["detail"] = Area(1, y + 1, width - 1, detail_height)
+        y += below
+    if events:
+        areas["events-rule"] = Area(0, y, width, 1)
+        areas["events"] = Area(0, y + 1, width, events)
+    return areas
+
+
+def _fit(wanted: int, room: int) -> int:
+    return max(0, min(wanted, room))
+
+
+def joints(areas: Mapping[str, Area]) -> dict[int, str]:
+    """Rows at which rules meet the line beside a list, each with its character."""
+    return {areas[name].y: joint for name, joint in (("rule", "┬"), ("events-rule", "┤")) if name in areas}
+
+
+def overview_areas(width: int, height: int, findings: int, shape: Layout) -> dict[str, Area]:
+    """Findings as high as they are, up to half of the page; a quarter for the events; the rest between."""
+    if height < 3:
+        return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}
+    events = (height // 4 if width >= 120 else max(1, height // 7)) if shape.events else 0
+    below = events + 1 if events else 0
+    room = height - 1 - below
+    # At least as high as the sentence that all is well; one row to breathe.
+    rows = max(findings, 3) + (1 if height >= 30 else 0)
+    table = min(rows, max(3, room // 2))
+    body = room - table
+    # The list's first row would be the titles of its columns. It has none: the rule lies there.
+    areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, table + 1)}
+    if body > 0:
+        areas["body"] = Area(0, 1 + table, width, body)
+    if events:
+        areas["events-rule"] = Area(0, height - below, width, 1)
+        areas["events"] = Area(0, height - events, width, events)
+    return areas

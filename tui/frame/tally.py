@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from backends.model import Snapshot
 from backends.state.health import node_health
@@ -14,16 +15,14 @@ from backends.state.severity import rank, severity
 _LOUD = frozenset({"err", "warn", "chg"})
 
 
-@dataclass(frozen=True, slots=True)
-class Counts:
+class Counts(Struct, frozen=True):
     """Objects by state word, loud words only, worst first, as (word, colour class, how many)."""
 
     nodes: tuple[tuple[str, str, int], ...] = ()
     services: tuple[tuple[str, str, int], ...] = ()
 
 
-@dataclass(slots=True)
-class Tally:
+class Tally(Struct):
     """Counts of a snapshot; made anew only where health differs from the snapshot before."""
 
     _of: tuple[object, object] = (None, None)

@@ -12,7 +12,7 @@ from tui.frame.line_edit import LineEdit
 from tui.look.symbols import sym
 from tui.places import Place
 from tui.tables.spec import Moment, TableSpec
-from tui.text.ago import clock
+from tui.text.ago import clock, plural
 from tui.text.span import Line, Span, line
 
 _LIST_OF = {kind: f"{kind.value}s" for kind in Kind}
@@ -69,6 +69,17 @@ def counts(
     if order:
         parts.append(((order, ""),))
     return _spaced(parts)
+
+
+def findings(shown: int, total: int) -> Line:
+    """``2 of 3 findings   worst first``."""
+    number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
+    return ((number, ""), ("   worst first", "muted")) if total else ((number, ""),)
+
+
+def events(rows: int) -> Line:
+    """Title of a strip of events with that many rows."""
+    return (("Last event" if rows == 1 else "Events", ""),)
 
 
 def _order(spec: TableSpec[Any], sort: tuple[str, bool]) -> str:

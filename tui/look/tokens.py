@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Iterable, Mapping, MutableMapping
 from enum import StrEnum
 from functools import lru_cache
 from typing import Final
 
 from msgspec import Struct
-from rich.color import Color
+from rich.color import Color, ColorSystem
 from rich.style import Style
 
 from tui.look.colors import ANSI, INDEX, TRUE, rgb_of_index
-from tui.text.span import ATTRIBUTES, TOKENS
+from tui.text.span import ATTRIBUTES, TOKENS, Span
 
 
 class Depth(StrEnum):
@@ -106,6 +106,7 @@ _BACK_MONO: Final = _BACK16 | dict.fromkeys(
 )
 _FORE_MONO: Final = {"err": "bold", "faint": "dim", "line": "dim"}
 _FORE16: Final = {"muted": "dim", "off": "dim"}
+_SYSTEMS: Final = {Depth.TRUE: ColorSystem.TRUECOLOR, Depth.C256: ColorSystem.EIGHT_BIT}
 _CURSOR: Final = ("sel", "selx")
 
 
@@ -139,6 +140,11 @@ class Palette:
         if found is None:
             found = self._styles[style] = self._parse(style)
         return found
+
+    def escaped(self, spans: Iterable[Span]) -> str:
+        """Clean spans with the escape codes of their styles, as Textual writes them."""
+        system = _SYSTEMS.get(self.choice.depth, ColorSystem.STANDARD)
+        return "".join([self.resolve(style).render(text, color_system=system) for text, style in spans])
 
     def _parse(self, style: str) -> Style:
         fore, back = "text", "bg"

@@ -14,9 +14,10 @@ from textual.widget import Widget
 from tui.frame.titles import keys as key_line
 from tui.screens.protocol import ScreenUi
 from tui.tables.spec import Moment
+from tui.text.bar import BarItem
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import BLANK, Line, Span, line
-from tui.widgets.bar import Bar, BarItem
+from tui.widgets.bar import Bar
 from tui.widgets.paint import painter_of
 
 #: Cells of a box that stands in the middle, at most.

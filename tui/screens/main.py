@@ -23,8 +23,9 @@ from backends.state.projects import is_plain
 from backends.state.wording import listing
 from tui.actions.keys.keymap import Keymap, verdict
 from tui.actions.keys.names import display
+from tui.actions.keys.remapped import remapped
 from tui.actions.objects import name_of
-from tui.actions.registry import ACTIONS, CALLED
+from tui.actions.registry import CALLED
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import VIEWS
 from tui.bridge import Frame
@@ -43,9 +44,11 @@ from tui.screens.filtering import Filtering
 from tui.screens.page import Page
 from tui.screens.pages.contexts import contexts_table
 from tui.screens.pages.state import StatePage
+from tui.screens.painting import paint_now
 from tui.screens.prompt import Prompt
 from tui.screens.registry import make_page, page_id
 from tui.screens.toast import Toast
+from tui.tables.registry import TABLES, table_of
 from tui.tables.spec import Moment, TableSpec
 from tui.terminal.ahead import TypedAhead
 from tui.terminal.clipboard import copied
@@ -105,7 +108,7 @@ class MainScreen(Screen[None]):
         self._watch_timer: Timer | None = None
         self._shape = layout(80, 24)
         self._reshaped = (0, 0, "")
-        self.remapped = _remapped(keymap)
+        self.remapped = remapped(keymap)
         """Keys that texts name, as they are shown where they were remapped."""
         self._tables: dict[str, TableSpec[Any]] = {}
         self.joining: Callable[[], tuple[str, ...]] = tuple
@@ -123,6 +126,8 @@ class MainScreen(Screen[None]):
         self.last_words: LastWordsReader | None = None
         """Ends of the logs of failed tasks."""
         self._underway = Underway()
+        self.typed_blind = False
+        """Whether the keys at hand were typed before any row was shown."""
 
     def compose(self) -> ComposeResult:
         yield self.chrome.context_bar
@@ -155,28 +160,20 @@ class MainScreen(Screen[None]):
     @property
     def tables(self) -> Mapping[str, TableSpec[Any]]:
         """All lists by view, as far as completion needs them."""
-        from tui.tables.registry import TABLES
-
         return TABLES
 
     def table_of(self, place: Place) -> TableSpec[Any]:
         """The list of a place, one object as long as the session lasts; raises ``LookupError`` where it is none."""
-        from tui.tables.registry import table_of
-
-        if place.view == "stacks" and is_plain(self.cluster.snapshot):
-            from tui.tables.projects import PROJECTS
-
-            return PROJECTS
-        if place.view not in self._tables:
-            if place.view == "contexts":
-                self._tables["contexts"] = contexts_table(self.dnet.composer)
-            elif place.view == "events":
-                self._tables["events"] = table_of(place, self.cluster.events)
-            elif wanted := self.dnet.composer.columns.get(place.view):
-                from tui.tables.own_columns import with_columns
-
-                self._tables[place.view] = with_columns(table_of(Place(place.view)), wanted)
-        return self._tables.get(place.view) or table_of(place)
+        view, composer, plain = place.view, self.dnet.composer, is_plain(self.cluster.snapshot)
+        if (view == "stacks" and plain) or not (view in ("contexts", "events") or composer.columns.get(view)):
+            return table_of(place, plain=plain)
+        if view not in self._tables:
+            self._tables[view] = (
+                contexts_table(composer)
+                if view == "contexts"
+                else table_of(place, self.cluster.events, composer.columns)
+            )
+        return self._tables[view]
 
     def use(self, session: Session, start: Place) -> None:
         """Another connection: the way back ends here."""
@@ -465,6 +462,15 @@ class MainScreen(Screen[None]):
         return self._shape
 
     # Keys
+
+    async def on_event(self, event: events.Event) -> None:
+        """A key waits for the page that the key before it opened, and its effect is painted at once."""
+        typed = isinstance(event, (events.Key, events.Paste))
+        if typed and self.page.is_attached:
+            await self.page._mounted_event.wait()
+        await super().on_event(event)
+        if typed:
+            paint_now(self)
 
     def on_key(self, event: events.Key) -> None:
         """Every key that no dialog has taken comes here first."""
@@ -775,6 +781,9 @@ class MainScreen(Screen[None]):
         """Runs an action where it applies; else says why not. Its errors are said, never raised."""
         context = context or self.context()
         answer = True if action.id == "back" else verdict(action, context)
+        if answer is True and self.typed_blind and action.changes and action.kinds and context.targets:
+            answer = "it was typed before the list was shown; press it again"
+            self.hearing.interrupt()
         if answer is not True:
             if action.changes:
                 self.say(f"{action.title}: {answer}", bad=True)
@@ -849,11 +858,3 @@ class MainScreen(Screen[None]):
         """Ends the program; where a change is under way or a form half filled, asks first, and only once."""
         if not ask_to_leave(self, self._underway):
             self.app.exit()
-
-
-def _remapped(keymap: Keymap) -> dict[str, str]:
-    """By the key that a text names; keys that pages take before all others by their action's id."""
-    defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
-    now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}
-    moved = {key: now[name] for name, key in defaults.items() if name in now and now[name] != key}
-    return {**moved, **{action.id: now.get(action.id, "") for action in keymap.own.actions}}

@@ -10,9 +10,10 @@ from textual import events
 from tui.frame.titles import keys as key_line
 from tui.look.symbols import sym
 from tui.screens.rows_above import RowsAbove
+from tui.text.bar import BarItem
 from tui.text.fit import cut_line, line_width
 from tui.text.span import Line, line
-from tui.widgets.bar import Bar, BarItem
+from tui.widgets.bar import Bar
 
 
 class Asked:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from tui.places import Place
-from tui.screens.page import Page
 from tui.tables.spec import TableSpec
+
+if TYPE_CHECKING:
+    from tui.screens.page import Page
 
 #: View id to ``module:class``; every view that is not here is a list.
 PAGES: dict[str, str] = {

@@ -9,13 +9,13 @@ traceback at the first byte that is not UTF-8, and a signal ends the program wit
 from __future__ import annotations
 
 import asyncio
-import codecs
 import contextlib
 import errno
 import logging
 import os
 import select
 import signal
+import socket
 import termios
 import time
 from collections.abc import Callable
@@ -25,8 +25,10 @@ from typing import TYPE_CHECKING, Any, cast
 from textual import events
 from textual._xterm_parser import XTermParser
 from textual.drivers.linux_driver import LinuxDriver
+from textual.message import Message
 
-from tui.terminal.escapes import Escape, Escapes, is_line
+from tui.terminal.escapes import Escape, Escapes
+from tui.terminal.keyboard import Keyboard
 
 if TYPE_CHECKING:
     from textual.app import App
@@ -34,11 +36,8 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 #: Signals that end the program; its exit code is 128 and the number, as in shells.
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
-#: Seconds between two looks whether input should end, and between two for an escape key that stands alone.
-_LOOK = 0.1
-_CHUNK = 4096
-#: Seconds within which the rest of a paste comes; nobody types that fast, and no held key repeats so soon.
-_REST = 0.02
+#: Seconds of silence after which an escape byte is the key, and the longest wait for input.
+_ESCAPE, _LONGEST_WAIT = 0.05, 1.0
 
 
 class _Screen:
@@ -91,6 +90,9 @@ class LendingDriver(LinuxDriver):
     ) -> None:
         super().__init__(app, debug=debug, mouse=mouse, size=size)
         self._loop = asyncio.get_running_loop()
+        self.keyboard = Keyboard(self.fileno)
+        self._stop, self._stopped = socket.socketpair()
+        """A byte from one to the other ends the input thread at once."""
         # Not standard error: that may well be sent to a file.
         self._file = cast("TextIOWrapper[Any]", _Screen(1, self._terminal_gone))
 
@@ -114,14 +116,18 @@ class LendingDriver(LinuxDriver):
     def disable_input(self) -> None:
         """Ends reading. At the end of the program nothing that it asked the terminal may reach the shell behind it;
         what is typed while the terminal is lent is for whoever gets it."""
+        self._stop.send(b".")
         if self._lending:
             self._disable_mouse_support()
-            self.exit_event.set()
             if self._key_thread is not None:
                 self._key_thread.join()
-            self.exit_event.clear()
         else:
             super().disable_input()
+        self._stopped.recv(1)
+
+    def send_message(self, message: Message) -> None:
+        """Posts to the app from any thread; Textual's own makes a task and two futures for each key."""
+        self._loop.call_soon_threadsafe(self._app.post_message, message)
 
     def suspend_application_mode(self) -> None:
         """Gives the terminal away."""
@@ -160,23 +166,14 @@ class LendingDriver(LinuxDriver):
     def run_input_thread(self) -> None:
         """Reads keys until the terminal is given away or gone."""
         parser, escapes = XTermParser(self._debug), Escapes()
-        decode = codecs.getincrementaldecoder("utf-8")("replace").decode
-        ended = False
+        kept, wait, ended = self.keyboard.kept, _ESCAPE, False
         while not ended:
             try:
                 # Input that has come by the end is read, too.
-                ended = self.exit_event.is_set()
-                text = ""
-                if select.select([self.fileno], [], [], 0 if ended else _LOOK)[0]:
-                    data = os.read(self.fileno, _CHUNK)
-                    if not data:
-                        raise EOFError
-                    text = decode(data)
-                    while is_line(text) and select.select([self.fileno], [], [], _REST)[0]:
-                        more = os.read(self.fileno, _CHUNK)
-                        text += decode(more)
-                        if not more:
-                            break
+                stopped = self._stopped.fileno()
+                ended = stopped in select.select([self.fileno, stopped], [], [], 0 if kept else wait)[0]
+                text = kept.popleft() if kept else self.keyboard.read()
+                wait = _ESCAPE if text else min(2 * wait, _LONGEST_WAIT)
                 now = time.monotonic()
                 for piece in escapes.feed(text, now) if text else escapes.tick(now):
                     if isinstance(piece, Escape):

@@ -8,8 +8,9 @@ means nothing here but with the keys of :data:`META`, so everything else is the 
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from itertools import groupby
+
+from msgspec import Struct
 
 #: Letters that alt makes something of while a line is edited: a word back, a word on, a word away.
 META = "bf\x7f"
@@ -28,8 +29,7 @@ LONG = 1000
 _SEQUENCE = re.compile(r"(\x1b\[[0-?]*[ -/]*[@-~]|\x1bO.|\x1b)")
 
 
-@dataclass(frozen=True, slots=True)
-class Escape:
+class Escape(Struct, frozen=True):
     """The escape key."""
 
 

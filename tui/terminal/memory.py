@@ -11,11 +11,12 @@ after it.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from tui.terminal.sgr import switch
+from msgspec import Struct
+
+from tui.terminal.sgr import blank_style, parts, switch, with_ink_of
 
 _MOVE = re.compile(r"\x1b\[(\d+);(\d+)H")
 _STYLE = re.compile(r"\x1b\[([0-9;]*)m")
@@ -28,6 +29,12 @@ _SIMPLE = re.compile(
 _GAP = 4
 #: Texts whose cells are kept, and styles that are told apart; a screen needs some hundred of one, tens of the other.
 _TEXTS, _STYLES = 256, 4096
+#: Blanks from which erasing them and moving on is shorter than writing them.
+_ERASED = 10
+_RUN = re.compile(r"(.)\1*", re.DOTALL)
+_WORDS = re.compile(r" +|[^ ]+")
+#: Terminals that erase in the colour of the pen. GNU screen does not, whatever it calls itself.
+_ERASING = ("xterm", "tmux", "linux", "alacritty", "foot", "wezterm", "rxvt", "putty", "st-")
 #: A cell of which nothing is known; no character that is sent.
 _UNKNOWN = "\0"
 
@@ -39,18 +46,24 @@ class Cells(NamedTuple):
     styles: str
 
 
-@dataclass(slots=True)
-class _Row:
-    pieces: dict[int, str] = field(default_factory=dict)
+class _Row(Struct):
+    pieces: dict[int, str]
     """Text last written at each first column (from 1), unless it was written over in part since."""
-    cells: Cells | None = None
-    """From column 1; ``None`` while nobody had to know. Made of the pieces."""
+    cells: Cells = Cells("", "")
+    """From column 1."""
+
+
+def erases_in_colour(environ: Mapping[str, str]) -> bool:
+    """Tells whether erased cells get the background of the pen in this terminal."""
+    return "STY" not in environ and ("TMUX" in environ or environ.get("TERM", "").startswith(_ERASING))
 
 
 class ScreenMemory:
     """Cells of a terminal. Give every frame to :meth:`reduce`, in order."""
 
-    def __init__(self) -> None:
+    def __init__(self, erases: bool = False) -> None:
+        """``erases``: see :func:`erases_in_colour`."""
+        self._erases = erases
         self._rows: dict[int, _Row] = {}
         self._texts: dict[str, Cells | None] = {}
         self._styles: list[str] = []
@@ -67,7 +80,7 @@ class ScreenMemory:
 
     def reduce(self, data: str, height: int = 0) -> str:
         """Returns the part of a frame that has to be sent; may be nothing. A frame that writes all of
-        ``height`` rows from their start is sent as it is: it mends whatever has disturbed the screen."""
+        ``height`` rows from their start is sent whole: it mends whatever has disturbed the screen."""
         words = _MOVE.split(data)
         if words[0]:
             self.forget()
@@ -82,9 +95,7 @@ class ScreenMemory:
         if height and [y for y, x, _ in pieces if x == 1][:height] == list(range(1, height + 1)) == [
             y for y, _, text in pieces if text
         ]:
-            self._rows = {y: _Row({x: text}) for y, x, text in pieces if text}
-            self._cursor = cursor
-            return data
+            self.forget()
         self._out, self._at, self._pen = [], None, ""
         for y, x, text in pieces:
             if text:
@@ -96,7 +107,7 @@ class ScreenMemory:
         return "".join(self._out) + cursor
 
     def _write(self, y: int, x: int, text: str) -> None:
-        row = self._rows.setdefault(y, _Row())
+        row = self._rows.setdefault(y, _Row({}))
         if row.pieces.get(x) == text:
             return
         new = self._parse(text)
@@ -109,7 +120,7 @@ class ScreenMemory:
             self._at = None
             return
         start, end = x - 1, x - 1 + len(new.text)
-        old = self._known(row)
+        old = row.cells
         missing = _UNKNOWN * (end - len(old.text))
         old = Cells(old.text + missing, old.styles + missing)
         for first, last in differing(Cells(old.text[start:end], old.styles[start:end]), new):
@@ -126,19 +137,6 @@ class ScreenMemory:
         cells = self._parse(text)
         return cells is None or start + len(cells.text) > x
 
-    def _known(self, row: _Row) -> Cells:
-        if row.cells is None:
-            text = styles = ""
-            for x, piece in sorted(row.pieces.items()):
-                cells = self._parse(piece)
-                if cells is None:
-                    break
-                missing = _UNKNOWN * (x - 1 - len(text))
-                text += missing + cells.text
-                styles += missing + cells.styles
-            row.cells = Cells(text, styles)
-        return row.cells
-
     def _parse(self, text: str) -> Cells | None:
         """The cells of a piece; ``None`` where it has more than styles and simple characters."""
         if text in self._texts:
@@ -149,13 +147,15 @@ class ScreenMemory:
                 del self._texts[old]
         words = _STYLE.split(text)
         found: Cells | None = None
-        if all(_SIMPLE.fullmatch(word) for word in words[::2]):
+        plain = "".join(words[::2])
+        if _SIMPLE.fullmatch(plain):
             style, styles = "", [self._mark("") * len(words[0])]
             for codes, word in zip(words[1::2], words[2::2], strict=True):
                 style = "" if codes in ("", "0") else f"{style};{codes}" if style else codes
                 if word:
-                    styles.append(self._mark(style) * len(word))
-            found = Cells("".join(words[::2]), "".join(styles))
+                    ink, blank = self._mark(style), self._mark(blank_style(style))
+                    styles += [(blank if run[0] == " " else ink) * len(run) for run in _WORDS.findall(word)]
+            found = Cells(plain, "".join(styles))
         self._texts[text] = found
         return found
 
@@ -169,14 +169,18 @@ class ScreenMemory:
     # Sending
 
     def _send(self, y: int, x: int, cells: Cells) -> None:
-        self._move(y, x)
-        start = 0
-        for at in range(1, len(cells.text) + 1):
-            if at == len(cells.text) or cells.styles[at] != cells.styles[start]:
-                self._use(self._styles[ord(cells.styles[start]) - 1])
-                self._out.append(cells.text[start:at])
-                start = at
-        self._at = (y, x + len(cells.text))
+        for run in _RUN.finditer(cells.styles):
+            start, end = run.span()
+            text, style = cells.text[start:end], self._styles[ord(run[1]) - 1]
+            self._move(y, x + start)
+            blank = text.isspace() and not parts(style)[0]
+            if not (blank and blank_style(self._pen) == style):
+                self._use(with_ink_of(self._pen, style) if blank else style)
+            if blank and self._erases and len(text) >= _ERASED:
+                self._out.append(f"\x1b[{len(text)}X")
+            else:
+                self._out.append(text)
+                self._at = (y, x + end)
 
     def _move(self, y: int, x: int) -> None:
         if self._at is not None and self._at[0] == y and self._at[1] < x:
@@ -184,6 +188,7 @@ class ScreenMemory:
             self._out.append(f"\x1b[{ahead}C" if ahead > 1 else "\x1b[C")
         elif self._at != (y, x):
             self._out.append(f"\x1b[{y};{x}H")
+        self._at = (y, x)
 
     def _use(self, style: str) -> None:
         if style != self._pen:

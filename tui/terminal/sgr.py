@@ -55,3 +55,15 @@ def switch(old: str, new: str) -> str:
         wanted.append(new_back or "49")
     step = f"\x1b[{';'.join(wanted)}m"
     return step if len(step) <= len(whole) else whole
+
+
+@lru_cache(maxsize=1024)
+def blank_style(style: str) -> str:
+    """The part of a style that shows on a blank: its background, unless it is reversed or has a line."""
+    attributes, _, back = parts(style)
+    return back if attributes <= {"1", "2", "3"} else style
+
+
+def with_ink_of(pen: str, background: str) -> str:
+    """A style with a background and the pen's foreground, which the next word is likely to need."""
+    return ";".join(filter(None, (parts(pen)[1], background)))

@@ -7,6 +7,7 @@ two names which differ only in something invisible still look different. ``clean
 from __future__ import annotations
 
 import unicodedata
+from functools import lru_cache
 
 #: Stands for what must not be written and has no picture of its own.
 REPLACEMENT = "�"
@@ -86,11 +87,18 @@ def clean(text: str) -> str:
     """``text`` on one row, safe to write: control, direction and invisible characters turned into glyphs."""
     if text.isascii() and text.isprintable():
         return text
-    if not text.isascii():
-        # Composed first, so that ordinary accents are one character and marks are left for what needs them.
-        text = unicodedata.normalize("NFC", text.translate(_TABLE)).translate(_TABLE)
-        return _bound_marks(text)
-    return text.translate(_TABLE)
+    return _cleaned_short(text) if len(text) <= 256 else _cleaned(text)
+
+
+def _cleaned(text: str) -> str:
+    if text.isascii():
+        return text.translate(_TABLE)
+    # Composed first, so that ordinary accents are one character and marks are left for what needs them.
+    return _bound_marks(unicodedata.normalize("NFC", text.translate(_TABLE)).translate(_TABLE))
+
+
+#: Symbols and rules come in every frame.
+_cleaned_short = lru_cache(maxsize=1024)(_cleaned)
 
 
 def clean_lines(text: str) -> list[str]:

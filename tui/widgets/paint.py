@@ -1,42 +1,17 @@
-"""The only place where text from outside becomes cells: lines of spans become Textual strips."""
+"""The painter of all widgets: lines of spans become Textual strips."""
 
 from __future__ import annotations
 
-import unicodedata
-
-from rich.cells import get_character_cell_size
 from rich.segment import Segment
 from textual.strip import Strip
 from textual.widget import Widget
 
-from tui.look.symbols import ASCII
 from tui.look.tokens import Choice, Palette, palette
-from tui.text.clean import clean
-from tui.text.fit import cut_line, width
+from tui.text.exact import exact_line
 from tui.text.span import Line, Span
 
 #: Strips kept, of about 4 kB each: some screens full, at 200x60 with their cursor variants.
 _KEEP = 384
-
-
-class _AsciiTable(dict[int, str]):
-    """Character → ASCII of the same width."""
-
-    def __missing__(self, code: int) -> str:
-        char = chr(code)
-        if code < 0x80:
-            plain = char
-        elif char in ASCII:
-            plain = ASCII[char]
-        else:
-            base = unicodedata.normalize("NFKD", char)[0]
-            plain = base if base.isascii() and base.isprintable() else "?"
-            plain = (plain + "?")[: get_character_cell_size(char)]
-        self[code] = plain
-        return plain
-
-
-_TO_ASCII = _AsciiTable()
 
 
 class Painter:
@@ -70,31 +45,9 @@ class Painter:
 
     def _paint(self, row: Line, cells: int, base: str, edge: Span | None) -> Strip:
         self.painted += 1
-        room = cells - width(edge[0]) if edge else cells
-        if room < 0:
-            row, room, edge = (), cells, None
-        segments, used = self._segments(row, base)
-        if used > room:
-            segments, used = self._segments(cut_line(row, room), base)
-        if used < room:
-            segments.append(Segment(" " * (room - used), self.palette.resolve(base)))
-        if edge:
-            segments += self._segments((edge,), base)[0]
-        return Strip(segments, cells)
-
-    def _segments(self, row: Line, base: str) -> tuple[list[Segment], int]:
-        """Segments and the cells they take."""
         resolve = self.palette.resolve
-        segments: list[Segment] = []
-        used = 0
-        for text, style in row:
-            text = clean(text)
-            if text:
-                if self.ascii and not text.isascii():
-                    text = text.translate(_TO_ASCII)
-                used += width(text)
-                segments.append(Segment(text, resolve(f"{base} {style}" if style else base)))
-        return segments, used
+        spans = exact_line(row, cells, base, edge, self.ascii)
+        return Strip([Segment(text, resolve(style)) for text, style in spans], cells)
 
 
 _DEFAULT: list[Painter] = []

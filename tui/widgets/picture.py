@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Self
 
-from textual.filter import LineFilter
 from textual.geometry import Region, Size
 from textual.strip import Strip
 from textual.widget import Widget
@@ -16,11 +15,24 @@ class Picture(Widget):
     for all of their lines; those that said nothing (:meth:`refresh`) need not look at each."""
 
     ALLOW_SELECT = False
-    _picture: tuple[Region, Size, list[Strip]] | None = None
+
+    def __init__(self, *, id: str | None = None) -> None:
+        self._strips: dict[int, Strip] = {}
+        self._painted_for = Size(0, 0)
+        super().__init__(id=id)
+
+    @property
+    def size(self) -> Size:
+        """Its whole region: it has neither border nor padding."""
+        return self.region.size
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
         """Something of it changed."""
-        self._picture = None
+        if not regions:
+            self._strips.clear()
+        for region in regions:
+            for y in region.line_range:
+                self._strips.pop(y, None)
         return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
 
     def refresh_rows(
@@ -46,19 +58,19 @@ class Picture(Widget):
                 self.refresh(Region(0, start, width, y - start))
                 start = None
 
-    def get_line_filters(self) -> Sequence[LineFilter]:
-        """None: the painter knows what the terminal can show, and each would copy every line."""
-        return ()
-
     def notify_style_update(self) -> None:
-        self._picture = None
+        self._strips.clear()
         super().notify_style_update()
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """The lines of last time, or new ones."""
-        kept = self._picture
-        if kept is not None and kept[0] == crop and kept[1] == self.size:
-            return kept[2]
-        lines = super().render_lines(crop)
-        self._picture = (crop, self.size, lines)
-        return lines
+        """The lines of last time, or new ones. They bypass Textual's styles and filters, each of which would copy
+        every line: the painter knows what the terminal can show."""
+        size, strips = self.size, self._strips
+        if size != self._painted_for:
+            self._painted_for = size
+            strips.clear()
+        for y in crop.line_range:
+            if y not in strips:
+                strips[y] = self.render_line(y)
+        lines = [strips[y] for y in crop.line_range]
+        return lines if crop.width == size.width else [line.crop(crop.x, crop.right) for line in lines]

@@ -8,8 +8,8 @@ from msgspec import Struct
 from textual.message import Message
 from textual.strip import Strip
 
-from tui.text.fit import cut_line, line_width
-from tui.text.span import Line, Span
+from tui.text.rule import rule_line
+from tui.text.span import Line
 from tui.widgets.paint import painter_of
 from tui.widgets.picture import Picture
 
@@ -20,47 +20,6 @@ class _Title(Struct, frozen=True):
     active: bool = False
     warn: bool = False
     joints: tuple[tuple[int, str], ...] = ()
-
-
-def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joints: Mapping[int, str]) -> Line:
-    """The whole row: two cells of line, the texts with a blank on either side, line between. The left text is cut
-    before the right one, the right one goes if both leave no room."""
-    char, own = ("━", "warn" if warn else "accent") if active else ("─", "warn" if warn else "line")
-    words = "strong bold" if active else "muted"
-    first = tuple([(text, style or words) for text, style in left])
-    second = tuple([(text, style or "muted") for text, style in right])
-    room = width - 4
-    if second and line_width(second) + 2 + 8 > room:
-        second = ()
-    tail = line_width(second) + 2 if second else 0
-    first = cut_line(first, max(0, room - tail - 2)) if first else ()
-    out: list[Span] = [(char * min(2, width), own)]
-    if first:
-        out += [(" ", ""), *first, (" ", "")]
-    used = line_width(out) + (tail + 2 if second else 0)
-    fill = max(0, width - used)
-    out.append((char * fill, own))
-    if second:
-        out += [(" ", ""), *second, (" ", ""), (char * 2, own)]
-    return _joined(tuple(out), joints, "warn" if warn and not active else "line") if joints else tuple(out)
-
-
-def _joined(row: Line, joints: Mapping[int, str], style: str) -> Line:
-    """Puts joints onto the line, never onto text."""
-    out: list[Span] = []
-    at = 0
-    for text, own in row:
-        spots = [x for x in sorted(joints) if at <= x < at + len(text)] if text.strip("━─") == "" and text else []
-        start = 0
-        for x in spots:
-            if x - at > start:
-                out.append((text[start : x - at], own))
-            out.append((joints[x], style))
-            start = x - at + 1
-        if start < len(text):
-            out.append((text[start:], own))
-        at += line_width(((text, own),))
-    return tuple(out)
 
 
 class TitleRule(Picture):

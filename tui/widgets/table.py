@@ -14,6 +14,7 @@ from textual.strip import Strip
 from textual.timer import Timer
 
 from backends.model import Changes, Key, Kind
+from tui.frame.layout import WIDE
 from tui.look.tokens import Depth
 from tui.places import Place
 from tui.tables.model import Delta, Predicate
@@ -30,8 +31,6 @@ HOLD = 2.0
 SHARE = 0.04
 #: Seconds for which a row that got the cursor by itself is no target of a key.
 STILL = 0.5
-#: Terminal width from which wide columns come in.
-WIDE = 200
 
 
 def _listed(moment: Moment | None, kinds: frozenset[Kind]) -> bool:
@@ -480,7 +479,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def _fit(self) -> None:
         """Another width is another set of columns."""
-        self._picture = None
+        self._strips.clear()
         self._fits = self._measure()
         self._table.resize(*self._fits)
 

@@ -15,7 +15,7 @@ from tui.text.fit import cut_line, line_width, wrap_line
 from tui.text.span import Line, Span, plain, restyle
 from tui.widgets import rows
 from tui.widgets.row_lines import RowLines
-from tui.widgets.scrolling import Scroll
+from tui.widgets.scroll import Scroll
 
 #: A line of the screen and the style below it.
 Painted = tuple[Line, str]

@@ -10,13 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tui.look.symbols import ASCII
-from tui.terminal.memory import ScreenMemory
+from tui.terminal.memory import ScreenMemory, erases_in_colour
 from tui.terminal.sgr import parts, switch
 
 STYLES = ("", "38;5;253;48;5;233", "38;5;253;48;5;234", "1;38;5;75;48;5;233", "4;38;2;1;2;3;48;2;4;5;6", "2", "31;42")
 WIDTH, HEIGHT = 30, 4
 
-_TOKEN = re.compile(r"\x1b\[(\d+);(\d+)H|\x1b\[(\d*)C|\x1b\[([0-9;]*)m|([^\x1b])")
+_TOKEN = re.compile(r"\x1b\[(\d+);(\d+)H|\x1b\[(\d*)C|\x1b\[([0-9;]*)m|\x1b\[(\d+)X|([^\x1b])")
 
 
 class Terminal:
@@ -33,7 +33,7 @@ class Terminal:
             token = _TOKEN.match(data, at)
             assert token is not None, repr(data[at : at + 20])
             at = token.end()
-            y, x, ahead, codes, char = token.groups()
+            y, x, ahead, codes, erased, char = token.groups()
             if y:
                 self.y, self.x = int(y), int(x)
             elif ahead is not None:
@@ -43,9 +43,20 @@ class Terminal:
                 self.pen = words if not codes or codes.startswith((";", "0")) else self.pen + words
             elif char == "\n":
                 self.y += 1
+            elif erased:
+                self.cells |= {(self.y, self.x + n): (" ", parts(self.pen)[2]) for n in range(int(erased))}
             else:
-                self.cells[self.y, self.x] = (char, parts(self.pen))
+                attributes, _, background = style = parts(self.pen)
+                # Of a blank only the background is seen, unless it is underlined, reversed or struck.
+                plain = char == " " and not attributes & {"4", "7", "9"}
+                self.cells[self.y, self.x] = (char, background if plain else style)
                 self.x += 1
+
+
+def cells_of(data: str) -> dict[tuple[int, int], tuple[str, object]]:
+    terminal = Terminal()
+    terminal.feed(data)
+    return terminal.cells
 
 
 def piece(x: int, y: int, *spans: tuple[str, str]) -> str:
@@ -63,7 +74,7 @@ FULL = frame(*(piece(1, y, (f"row {y} of the list", STYLES[1]), (" " * 14, STYLE
 def test_the_same_again_is_nothing() -> None:
     memory = ScreenMemory()
     # GIVEN a screen that was drawn
-    assert memory.reduce(FULL, HEIGHT) == FULL
+    assert cells_of(memory.reduce(FULL, HEIGHT)) == cells_of(FULL)
     # WHEN a part of it is drawn again as it is, THEN nothing is sent
     assert memory.reduce(frame(piece(1, 2, ("row 2 of the list", STYLES[1])))) == ""
 
@@ -81,7 +92,7 @@ def test_a_whole_picture_is_sent_whole() -> None:
     memory = ScreenMemory()
     memory.reduce(FULL, HEIGHT)
     # WHEN all rows are drawn from their start, THEN they are: something may have disturbed the screen
-    assert memory.reduce(FULL, HEIGHT) == FULL
+    assert cells_of(memory.reduce(FULL, HEIGHT)) == cells_of(FULL)
 
 
 def test_after_a_stranger_wrote_everything_is_sent() -> None:
@@ -102,7 +113,7 @@ def test_a_line_of_uncertain_width_is_sent_as_it_is(text: str) -> None:
     assert memory.reduce(frame(line)) == ""
     # AND what stands behind it in that line counts as unknown
     behind = piece(20, 2, (" " * 11, STYLES[2]))
-    assert behind.removesuffix("\x1b[0m") in memory.reduce(frame(behind))
+    assert cells_of(memory.reduce(frame(behind))) == cells_of(behind)
 
 
 def test_a_switch_of_style_says_what_differs() -> None:
@@ -113,14 +124,15 @@ def test_a_switch_of_style_says_what_differs() -> None:
     assert switch("31;42", "42") == "\x1b[39m"
 
 
-spans = st.lists(st.tuples(st.text("ab ─●漢", min_size=1, max_size=8), st.sampled_from(STYLES)), min_size=1, max_size=4)
+texts = st.text("ab ─●漢", min_size=1, max_size=8) | st.just(" " * 12)
+spans = st.lists(st.tuples(texts, st.sampled_from((*STYLES, "7;31"))), min_size=1, max_size=4)
 pieces = st.builds(lambda x, y, s: piece(x, y, *s), st.integers(1, 12), st.integers(1, HEIGHT), spans)
 
 
 @given(st.lists(st.lists(pieces, min_size=1, max_size=3), min_size=1, max_size=8), st.randoms(use_true_random=False))
 def test_the_screen_is_the_same_whatever_is_drawn(frames: list[list[str]], chance: random.Random) -> None:
     # GIVEN two terminals, of which one gets everything
-    memory, all_of_it, reduced = ScreenMemory(), Terminal(), Terminal()
+    memory, all_of_it, reduced = ScreenMemory(erases=chance.random() < 0.7), Terminal(), Terminal()
     for terminal in (all_of_it, reduced):
         terminal.feed(FULL)
     memory.reduce(FULL, HEIGHT)
@@ -159,3 +171,18 @@ def test_symbols_of_ours_are_one_cell_wide() -> None:
     # THEN a change behind it costs no more than that change
     sent = memory.reduce(frame(piece(1, 1, (symbols, ""), (" two", ""))))
     assert sent == f"\x1b[1;{len(symbols) + 2}Htwo\x1b[1;1H"
+
+
+@pytest.mark.parametrize(
+    ("environ", "erased"),
+    [
+        ({"TERM": "xterm-256color"}, True),
+        ({"TERM": "screen-256color", "TMUX": "x"}, True),
+        ({"TERM": "screen-256color"}, False),
+        ({"TERM": "xterm-256color", "STY": "x"}, False),
+        ({"TERM": "vt100"}, False),
+    ],
+)
+def test_blanks_are_erased_only_where_they_keep_their_colour(environ: dict[str, str], erased: bool) -> None:
+    sent = ScreenMemory(erases_in_colour(environ)).reduce(FULL, HEIGHT)
+    assert ("\x1b[14X" in sent, " " * 14 in sent) == (erased, not erased)

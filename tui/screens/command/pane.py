@@ -17,9 +17,10 @@ from tui.frame.line_edit import LineEdit
 from tui.screens.command.rows import MOST, Shown, first_shown, pane_rows, typed_row
 from tui.screens.protocol import ScreenUi
 from tui.screens.rows_above import RowsAbove
+from tui.text.bar import BarItem
 from tui.text.fit import wrap
 from tui.text.span import Line
-from tui.widgets.bar import Bar, BarItem
+from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
     # Imported when the first line is typed: not everybody types one, and starting is not free.

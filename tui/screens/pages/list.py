@@ -16,12 +16,12 @@ from tui.bridge import Frame
 from tui.details.events import event_line, newest
 from tui.frame import states, titles
 from tui.frame.interest import COUNTING, interest_of, unread
-from tui.frame.layout import Layout
+from tui.frame.layout import Layout, joints, list_areas
 from tui.frame.line_edit import LineEdit
 from tui.frame.states import ScreenState
 from tui.places import Place
 from tui.screens.page import Page
-from tui.screens.panes import list_regions
+from tui.screens.panes import regions_of
 from tui.tables.spec import Detail, Moment, TableSpec
 from tui.tables.unasked import asked_note
 from tui.text.span import BLANK, Line
@@ -96,21 +96,11 @@ class ListPage(Page):
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Positions of the panes in a page of that size."""
-        shape, detail = self.shape, self.spec.detail is not None
-        regions = list_regions(
-            width,
-            height,
-            shape.detail_width if detail else 0,
-            shape.detail_height if detail else 0,
-            shape.events if self.has_events else 0,
-            shape.only_detail and detail,
-        )
-        if "line" in regions:
-            joints = {0: "┬"}
-            if "events-rule" in regions:
-                joints[regions["events-rule"].y] = "┤"
-            self.line.show(joints)
-        return regions
+        events = self.shape.events if self.has_events else 0
+        areas = list_areas(width, height, self.shape, events, self.spec.detail is not None)
+        if "line" in areas:
+            self.line.show(joints(areas))
+        return regions_of(areas)
 
     # The list
 
@@ -228,7 +218,7 @@ class ListPage(Page):
             note = asked_note(moment, Place("events")) if moment.snapshot.links else ""
             live = f"live, {note.removeprefix('on ')}" if note else "live"
             right = ((live, "muted"), ("   ", "line"), *right)
-        self.events_rule.show((("Last event" if rows == 1 else "Events", ""),), right, active=False)
+        self.events_rule.show(titles.events(rows), right, active=False)
 
     def show_all(self) -> None:
         """Everything anew."""

@@ -28,8 +28,9 @@ from tui.places import Place
 from tui.screens.pages.text import TextPage
 from tui.tables.spec import Moment
 from tui.text.ago import number, plural
+from tui.text.bar import BarItem
 from tui.text.span import Line
-from tui.widgets.bar import Bar, BarItem
+from tui.widgets.bar import Bar
 from tui.widgets.log import LogView
 
 #: Seconds between two paintings of a log that never stops.

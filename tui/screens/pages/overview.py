@@ -13,11 +13,12 @@ from backends.state.judged import services_health
 from tui.bridge import Frame
 from tui.details.findings import FINDINGS
 from tui.details.overview.overview import overview
-from tui.frame import states
+from tui.frame import states, titles
+from tui.frame.layout import overview_areas
 from tui.places import Place
 from tui.screens.pages.list import ListPage
+from tui.screens.panes import regions_of
 from tui.tables.spec import Moment
-from tui.text.ago import plural
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rows import lines_wanted
@@ -50,27 +51,8 @@ class OverviewPage(ListPage):
         """The list has no detail beside it: each finding has its error and its keys below it."""
         return False
 
-    @property
-    def has_events(self) -> bool:
-        return "-short" not in self.shape.classes and self.size.width >= 80
-
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Findings as high as they are, up to half of the page; a quarter for the events; the rest between."""
-        if height < 3:
-            return {"rule": Region(0, 0, width, 1), "list": Region(0, 0, width, height)}
-        events = (height // 4 if width >= 120 else max(1, height // 7)) if self.has_events else 0
-        below = events + 1 if events else 0
-        room = height - 1 - below
-        table = min(self._rows, max(3, room // 2))
-        body = room - table
-        # The list's first row would be the titles of its columns. It has none: the rule lies there.
-        regions = {"rule": Region(0, 0, width, 1), "list": Region(0, 0, width, table + 1)}
-        if body > 0:
-            regions["body"] = Region(0, 1 + table, width, body)
-        if events:
-            regions["events-rule"] = Region(0, height - below, width, 1)
-            regions["events"] = Region(0, height - events, width, events)
-        return regions
+        return regions_of(overview_areas(width, height, self._rows, self.shape))
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
@@ -92,9 +74,7 @@ class OverviewPage(ListPage):
         return moment.snapshot.engine is not None
 
     def counted(self, moment: Moment) -> Line:
-        total = plural(self.table.total, "finding")
-        number = total if self.table.shown == self.table.total else f"{self.table.shown:,} of {total}"
-        return ((number, ""), ("   worst first", "muted")) if self.table.total else ((number, ""),)
+        return titles.findings(self.table.shown, self.table.total)
 
     def tick(self, now: float) -> bool:
         """Ages below the findings."""
@@ -123,10 +103,8 @@ class OverviewPage(ListPage):
         moment = self.moment
         if moment is None:
             return
-        width, height = self.size
-        # At least as high as the sentence that all is well; one row to breathe.
         found = FINDINGS.rows(moment.snapshot, self.place)
-        rows = max(lines_wanted(FINDINGS, found, moment, width), 3) + (1 if height >= 30 else 0)
+        rows = lines_wanted(FINDINGS, found, moment, self.size.width)
         if rows != self._rows:
             self._rows = rows
             self.divide()

@@ -16,10 +16,11 @@ from tui.details.events import event_line, newest_of
 from tui.details.rollout.rollout import compact_lines, head_lines
 from tui.details.rollout.timeline import timeline
 from tui.frame import titles
+from tui.frame.layout import list_areas
 from tui.places import Place
 from tui.screens.pages.list import ListPage
 from tui.screens.pages.rollout_reading import RolloutReading
-from tui.screens.panes import list_regions
+from tui.screens.panes import regions_of
 from tui.tables.rollout import AttemptRow, rollout_table
 from tui.tables.spec import Moment
 from tui.text.span import Line
@@ -78,7 +79,7 @@ class RolloutPage(ListPage):
         top = 1 + min(3 if self._small else 6, max(0, height - 4))
         shape = self.shape
         events = min(shape.events, max(1, (height - top) // 4)) if self.has_events else 0
-        below = list_regions(width, height - top, shape.detail_width, shape.detail_height, events, shape.only_detail)
+        below = regions_of(list_areas(width, height - top, shape, events))
         found = {name: region.translate((0, top)) for name, region in below.items()}
         title = found.pop("rule", None)
         found["rule"] = Region(0, 0, width, 1)

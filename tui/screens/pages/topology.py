@@ -14,11 +14,11 @@ from tui.bridge import Frame
 from tui.details.network.topology import HEAD, TopologyModel
 from tui.frame import states, titles
 from tui.frame.interest import ALWAYS
-from tui.frame.layout import Layout
+from tui.frame.layout import Layout, list_areas
 from tui.frame.line_edit import LineEdit
 from tui.places import Place
 from tui.screens.page import Page
-from tui.screens.panes import list_regions
+from tui.screens.panes import regions_of
 from tui.tables.spec import Detail, Moment
 from tui.text.ago import plural
 from tui.text.span import Line
@@ -52,8 +52,7 @@ class TopologyPage(Page):
         yield self.detail
 
     def _regions(self, width: int, height: int) -> dict[str, Region]:
-        shape = self.shape
-        regions = list_regions(width, height, shape.detail_width, shape.detail_height, 0, shape.only_detail)
+        regions = regions_of(list_areas(width, height, self.shape, 0))
         if "line" in regions:
             self.line.show({0: "┬"})
         return regions

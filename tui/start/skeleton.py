@@ -46,21 +46,16 @@ class Skeleton:
 
     def __init__(self, options: StartOptions) -> None:
         self._options = options
-        self._attributes: list[object] | None = None
+        self.attributes: list[object] | None = None
+        """Settings of the terminal as it was found."""
         self._shown = False
-        self.size = (80, 24)
 
     def show(self) -> None:
         """Enters the alternate screen, draws, and keeps what is typed meanwhile from being echoed."""
-        try:
-            size = os.get_terminal_size(1)
-            self.size = (size.columns or 80, size.lines or 24)
-        except OSError:
-            pass
         self._quiet()
         environ = dict(os.environ)
-        text = frame(self._options, *self.size, environ, configured(environ))
-        _write(text)
+        text = frame(self._options, *terminal_size(), environ, configured(environ))
+        write(text)
         self._shown = True
         self._mind_signals()
 
@@ -80,17 +75,17 @@ class Skeleton:
         """Leaves the alternate screen and sets the terminal as it was found; again is harmless."""
         if self._shown:
             # All that Textual may have switched on, too: it may have died half way.
-            _write("\x1b[<u\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l\x1b[?2004l\x1b[?2048l")
-            _write("\x1b[?7h\x1b[0m\x1b[?1049l\x1b[?25h")
+            write("\x1b[<u\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l\x1b[?2004l\x1b[?2048l")
+            write("\x1b[?7h\x1b[0m\x1b[?1049l\x1b[?25h")
             self._shown = False
-        if self._attributes is not None:
+        if self.attributes is not None:
             import termios
 
             try:
-                termios.tcsetattr(0, termios.TCSADRAIN, self._attributes)  # type: ignore[arg-type]
+                termios.tcsetattr(0, termios.TCSADRAIN, self.attributes)  # type: ignore[arg-type]
             except termios.error:
                 pass
-            self._attributes = None
+            self.attributes = None
 
     def left(self) -> None:
         """The app has left the alternate screen itself."""
@@ -100,16 +95,28 @@ class Skeleton:
         import termios
 
         try:
-            self._attributes = termios.tcgetattr(0)
+            self.attributes = termios.tcgetattr(0)
             quiet = termios.tcgetattr(0)
             quiet[3] &= ~(termios.ECHO | termios.ICANON)
-            quiet[0] &= ~termios.IXON  # the terminal would keep ctrl+q for itself, which quits
+            # Enter, ctrl+q and ctrl+z are kept as the app would get them.
+            quiet[0] &= ~(termios.IXON | termios.ICRNL)
+            quiet[6][termios.VSUSP] = os.fpathconf(0, "PC_VDISABLE")
             termios.tcsetattr(0, termios.TCSANOW, quiet)
         except termios.error:
-            self._attributes = None
+            self.attributes = None
 
 
-def _write(text: str) -> None:
+def terminal_size() -> tuple[int, int]:
+    """Columns and rows."""
+    try:
+        size = os.get_terminal_size(1)
+    except OSError:
+        return 80, 24
+    return size.columns or 80, size.lines or 24
+
+
+def write(text: str) -> None:
+    """Writes to the terminal, if that is still there."""
     try:
         # Not by way of sys.stdout, which has an encoding of its own; what is no UTF-8 terminal gets ASCII only.
         data = memoryview(text.encode("utf-8", "replace"))

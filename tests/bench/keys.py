@@ -1,0 +1,104 @@
+"""``python -m tests.bench.keys [CONTAINERS]``: how soon each key of the main lists shows its effect, the first time
+that it is pressed, and the bytes that typing and repainting take."""
+
+from __future__ import annotations
+
+import os
+import signal
+import statistics
+import sys
+import time
+
+from backends.model import Kind
+from tests.bench.client import DNET, listed
+from tests.bench.engine import BenchEngine
+from tests.bench.measure import ms
+from tests.bench.terminal import TerminalProgram
+from tui.config import Settings, keymap_of
+
+_VIEWS = {"containers": b"6", "services": b"3", "networks": b"5", "nodes": b"2"}
+#: Actions that give the terminal away (``tests.lab.shell_bench`` times them), or end the program.
+_LEAVING = ("shell", "attach", "quit", "suspend", "editor")
+#: The slow link: bytes a second, and seconds there and back.
+_RATE, _ROUND_TRIP = 8000, 0.2
+
+
+def _keys(view: str) -> dict[str, bytes]:
+    """Bytes for each action that has a key in a view."""
+    from textual.keys import _character_to_key
+
+    sent = {_character_to_key(chr(code)): bytes([code]) for code in range(32, 127)}
+    sent |= {f"ctrl+{chr(96 + code)}": bytes([code]) for code in range(1, 27)}
+    sent |= {"enter": b"\r", "tab": b"\t", "f2": b"\x1bOQ"}
+    keymap = keymap_of(Settings())[0]
+    found = {key: keymap.resolve(key, view=view, kind=Kind(view[:-1]), pane="list") for key in sent}
+    return {one.id: sent[key] for key, one in found.items() if one and not any(word in one.id for word in _LEAVING)}
+
+
+def _effect(app: TerminalProgram, key: bytes) -> float:
+    offset = app.written
+    took = ms(app.send(key), app.when(bool, offset=offset, timeout=1.0))
+    app.rest(0.12, 0.6)
+    return took
+
+
+def effects(count: int) -> None:
+    """Prints the median and the slowest keys."""
+    times: dict[str, float] = {}
+    with BenchEngine(count) as engine, DNET.start(engine) as app:
+        app.when(listed)
+        time.sleep(5)
+        for view, tab in _VIEWS.items():
+            for action, key in _keys(view).items():
+                if action not in times:
+                    for back in (b"\x1b", b"\x1b", tab):
+                        app.send(back)
+                        app.rest(0.1, 0.6)
+                    times[action] = _effect(app, key)
+    seen = sorted(((took, action) for action, took in times.items() if took == took), reverse=True)
+    print(
+        f"{len(seen)} keys at {count:,} containers, to their effect: median {seen[len(seen) // 2][0]:.0f} ms; slowest",
+        ", ".join(f"{action} {took:.0f}" for took, action in seen[: int(os.environ.get("N", 5))]),
+    )
+    print("  nothing to change for", ", ".join(action for action, took in times.items() if took != took) or "none")
+
+
+def _over_link(app: TerminalProgram, key: bytes) -> tuple[int, float]:
+    """Bytes for a key, and milliseconds until the last would be through the slow link. No key is a full repaint."""
+    offset, began = app.written, app.send(key)
+    if not key:
+        os.kill(app.process.pid, signal.SIGCONT)
+    app.rest()
+    through = began
+    for at, size in app.pieces(offset):
+        through = max(through, at) + size / _RATE
+    return app.written - offset, ms(began, through + _ROUND_TRIP)
+
+
+def link() -> None:
+    """Prints bytes by what is done and size of the terminal."""
+    print("bytes to the terminal, and ms until they are through 64 kbit/s with 200 ms there and back")
+    with BenchEngine(1000) as engine:
+        for columns, rows in ((80, 24), (160, 48), (200, 60)):
+            with DNET.start(engine, columns=columns, rows=rows) as app:
+                app.when(listed)
+                time.sleep(3)
+                found = {"full repaint": _over_link(app, b""), "cursor": _over_link(app, b"j")}
+                found["other view"] = _over_link(app, b"3")
+                for name, key, text in (
+                    ("filter", b"/", b"stack-0"),
+                    ("command", b":", b"service"),
+                    ("form", b"n", b"website"),
+                ):
+                    _over_link(app, key)
+                    found[f"letter in {name}"] = statistics.median_high(_over_link(app, bytes([one])) for one in text)
+                    _over_link(app, b"\x1b")
+            print(
+                f"  {columns}x{rows}:",
+                "; ".join(f"{name} {size:,} B {took:.0f}" for name, (size, took) in found.items()),
+            )
+
+
+if __name__ == "__main__":
+    effects(int(sys.argv[1]) if sys.argv[1:] else 1000)
+    link()

@@ -1,0 +1,15 @@
+"""Keys that texts name, as the user has bound them."""
+
+from __future__ import annotations
+
+from tui.actions.keys.keymap import Keymap
+from tui.actions.keys.names import display
+from tui.actions.registry import ACTIONS
+
+
+def remapped(keymap: Keymap) -> dict[str, str]:
+    """By the key that a text names; keys that pages take before all others by their action's id."""
+    defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
+    now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}
+    moved = {key: now[name] for name, key in defaults.items() if name in now and now[name] != key}
+    return {**moved, **{action.id: now.get(action.id, "") for action in keymap.own.actions}}

@@ -1,0 +1,1 @@
+"""From the command line to the running app: skeleton, first picture, takeover."""

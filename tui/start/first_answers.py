@@ -1,0 +1,48 @@
+"""The requests for the first picture, sent before anything heavy is imported."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from backends import folders
+from backends.contexts import resolve
+from backends.engine.listings import INFO, LISTINGS, SWARM, VERSION
+from backends.engine.prefetch import Prefetch, prefetch
+from backends.errors import BackendError
+from tui.cli import StartOptions
+
+#: Kinds that views are made of beside those that all need, where it is not the one they are named after; a test holds
+#: them together with the lists.
+_BESIDE = {
+    "": {"container"},
+    "overview": {"container"},
+    "nodes": {"task"},
+    "endpoints": {"container"},
+    "names": {"task", "container"},
+    "ports": {"container"},
+    "top": {"container"},
+    "volumes": {"volume", "container"},
+    "images": {"image", "container"},
+    "stacks": {"config", "secret"},
+    "tree": {"task", "config", "secret", "volume"},
+    "grid": {"task"},
+    "disk": {"image", "volume", "container"},
+}
+
+
+def first_kinds(view: str) -> set[str]:
+    """Kinds that the first frame of a view is made of, as ``backends.engine.listings`` names them."""
+    return {"node", "service", "network"} | (_BESIDE.get(view, {view.removesuffix("s")}) & LISTINGS.keys())
+
+
+def first_answers(options: StartOptions) -> Prefetch | None:
+    """Asks the engine for what the start view is made of; ``None`` unless it is on a unix socket."""
+    if options.demo or options.scene:
+        return None
+    try:
+        spec = resolve(options.host or None, options.context or None, os.environ, Path(folders.home()))
+    except BackendError:
+        return None  # the session says why
+    listings = [LISTINGS[kind] for kind in sorted(first_kinds(options.view))]
+    return prefetch(spec.path, [VERSION, INFO, SWARM, *listings]) if spec.scheme == "unix" else None

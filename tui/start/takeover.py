@@ -1,0 +1,59 @@
+"""The app takes the terminal over from the first picture: without a flicker, and with the keys typed meanwhile."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from typing import TYPE_CHECKING
+
+from textual.events import Event
+
+from tui.frame.driver import FrameDriver
+from tui.screens.painting import is_busy, paint_all
+from tui.start.opening import Opening
+
+if TYPE_CHECKING:
+    from tui.screens.main import MainScreen
+
+#: Looks at the screen, a millisecond apart, after which it counts as drawn whatever goes on.
+_LOOKS = 200
+
+
+class Takeover:
+    """Lasts until the keys typed so far are done. So long the app shows the snapshot of the first picture: these keys
+    are meant for its rows."""
+
+    def __init__(self, opening: Opening) -> None:
+        self._opening = opening
+        self.snapshot = opening.snapshot
+        self.keys: deque[Event] = deque()
+        """Keys and pastes that wait for their turn."""
+
+    def prepare(self, driver: FrameDriver) -> None:
+        """Gives the driver the cells on the terminal and the input so far, before it starts."""
+        self._driver = driver
+        driver.memory, driver.keyboard = self._opening.memory, self._opening.keyboard
+        driver.held = True
+
+    async def run(self, screen: MainScreen) -> None:
+        """Shows the app's own picture once that is complete, then does the keys one by one."""
+        opening, driver = self._opening, self._driver
+        # Shells and editors get the terminal as it was found, not as the skeleton set it.
+        driver.attrs_before = opening.skeleton.attributes
+        await _at_rest(screen)
+        if screen.size != opening.size:
+            driver.memory.forget()
+        driver.reveal()
+        paint_all(screen)
+        screen.typed_blind = opening.typed_blind
+        while self.keys:
+            screen.dnet.deliver(self.keys.popleft())
+            await _at_rest(screen)
+        screen.typed_blind = False
+
+
+async def _at_rest(screen: MainScreen) -> None:
+    for _ in range(_LOOKS):
+        await asyncio.sleep(0.001)
+        if not is_busy(screen):
+            return

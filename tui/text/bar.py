@@ -1,0 +1,68 @@
+"""Items side by side on one row, dropped in order where they do not fit."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+from tui.text.fit import cut_line, line_width
+from tui.text.span import Line, Span
+
+
+class BarItem(Struct, frozen=True):
+    """A piece of a bar."""
+
+    row: Line
+    act: str = ""
+    """The act of a click on it; comes back in ``Bar.Clicked``."""
+    drop: int = 0
+    """Order of dropping for lack of room: 1 goes first, 0 stays (and is cut at last)."""
+
+
+class Placed(Struct, frozen=True):
+    """Item with its position."""
+
+    item: BarItem
+    x: int
+    width: int
+
+
+def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -> list[Placed]:
+    """Left items from cell 0, right ones flush right; what does not fit is dropped in order, then the left ones are
+    cut, then the right ones."""
+    sizes = {id(item): line_width(item.row) for item in (*left, *right)}
+    kept = [*left, *right]
+    for item in sorted((item for item in kept if item.drop), key=lambda item: item.drop):
+        if sum([sizes[id(one)] for one in kept]) <= width:
+            break
+        kept.remove(item)
+    rights = [item for item in right if item in kept]
+    start = max(0, width - sum([sizes[id(item)] for item in rights]))
+    out: list[Placed] = []
+    x = 0
+    for item in left:
+        if item in kept:
+            room = min(sizes[id(item)], start - x)
+            if room > 0:
+                out.append(Placed(item, x, room))
+                x += room
+    x = start
+    for item in rights:
+        room = min(sizes[id(item)], width - x)
+        if room > 0:
+            out.append(Placed(item, x, room))
+            x += room
+    return out
+
+
+def bar_line(items: Sequence[Placed]) -> Line:
+    """The row of placed items."""
+    out: list[Span] = []
+    at = 0
+    for placed in items:
+        if placed.x > at:
+            out.append((" " * (placed.x - at), ""))
+        out += cut_line(placed.item.row, placed.width)
+        at = placed.x + placed.width
+    return tuple(out)

@@ -1,0 +1,44 @@
+"""The last step of every line on its way to the screen: cleaned, and exactly as wide as its place."""
+
+from __future__ import annotations
+
+import unicodedata
+
+from rich.cells import get_character_cell_size
+
+from tui.look.symbols import ASCII
+from tui.text.fit import fit, width
+from tui.text.span import Line, Span
+
+
+class _AsciiTable(dict[int, str]):
+    """Character → ASCII of the same width."""
+
+    def __missing__(self, code: int) -> str:
+        char = chr(code)
+        if code < 0x80:
+            plain = char
+        elif char in ASCII:
+            plain = ASCII[char]
+        else:
+            base = unicodedata.normalize("NFKD", char)[0]
+            plain = base if base.isascii() and base.isprintable() else "?"
+            plain = (plain + "?")[: get_character_cell_size(char)]
+        self[code] = plain
+        return plain
+
+
+_TO_ASCII = _AsciiTable()
+
+
+def exact_line(row: Line, cells: int, base: str, edge: Span | None, ascii: bool) -> list[Span]:
+    """``row`` cleaned, and cut or padded to ``cells``, of which ``edge`` takes the last. The style of each span begins
+    with ``base``."""
+    room = cells - width(edge[0]) if edge else cells
+    if room < 0:
+        row, room, edge = (), cells, None
+    return [
+        (text.translate(_TO_ASCII) if ascii else text, f"{base} {style}" if style else base)
+        for text, style in (*fit(row, room), edge or ("", ""))
+        if text
+    ]
