@@ -17,9 +17,8 @@ _NAME = b"svc-0"
 #: The bar of the cursor's row, which goes where the cursor goes.
 _CURSOR = "▌".encode()
 _FOLDER = tempfile.TemporaryDirectory(prefix="bench-programs-")
-#: A program that is installed is compiled. In an environment that forbids it, it would not be: the first start of a
-#: bench, which does not count, compiles all into a folder of the bench's own.
-_COMPILED = {"PYTHONPYCACHEPREFIX": _FOLDER.name, "PYTHONDONTWRITEBYTECODE": ""}
+#: A program that is installed is compiled, also in an environment that forbids it.
+_COMPILED = {"PYTHONDONTWRITEBYTECODE": ""}
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,11 +34,13 @@ class Client:
     """Whether it wants a controlling terminal."""
 
     def start(
-        self, engine: BenchEngine, view: str = "containers", *, columns: int = 160, rows: int = 48
+        self, engine: BenchEngine, view: str = "containers", *, columns: int = 160, rows: int = 48, **more: str
     ) -> TerminalProgram:
-        """Starts it without any configuration of the user's."""
+        """Starts it without any configuration of the user's; ``more`` is added to its environment."""
         words, environment = self.command(engine, view)
-        return TerminalProgram(words, columns=columns, rows=rows, env=environment, controlling=self.controlling)
+        return TerminalProgram(
+            words, columns=columns, rows=rows, env={**environment, **more}, controlling=self.controlling
+        )
 
 
 def listed(data: bytes) -> bool:

@@ -4,17 +4,20 @@ that it is pressed, and the bytes that typing and repainting take."""
 from __future__ import annotations
 
 import os
+import re
 import signal
 import statistics
 import sys
 import time
+import zlib
 
 from backends.model import Kind
 from tests.bench.client import DNET, listed
 from tests.bench.engine import BenchEngine
-from tests.bench.measure import ms
-from tests.bench.terminal import TerminalProgram
+from tests.bench.measure import first_containers, ms
+from tests.bench.terminal import TerminalProgram, visible
 from tui.config import Settings, keymap_of
+from tui.frame.hearing import STILL
 
 _VIEWS = {"containers": b"6", "services": b"3", "networks": b"5", "nodes": b"2"}
 #: Actions that give the terminal away (``tests.lab.shell_bench`` times them), or end the program.
@@ -35,31 +38,37 @@ def _keys(view: str) -> dict[str, bytes]:
     return {one.id: sent[key] for key, one in found.items() if one and not any(word in one.id for word in _LEAVING)}
 
 
-def _effect(app: TerminalProgram, key: bytes) -> float:
+def _effect(app: TerminalProgram, key: bytes) -> tuple[float, bool]:
+    """Milliseconds to the first answer, and whether that was the sign that it is being worked on."""
     offset = app.written
     took = ms(app.send(key), app.when(bool, offset=offset, timeout=1.0))
     app.rest(0.12, 0.6)
-    return took
+    return took, b"working..." in app.since(offset)[:40]
 
 
 def effects(count: int) -> None:
     """Prints the median and the slowest keys."""
     times: dict[str, float] = {}
-    with BenchEngine(count) as engine, DNET.start(engine) as app:
+    signs = 0
+    with BenchEngine(count) as engine, DNET.start(engine, DNET_TUI_SSH="false") as app:
         app.when(listed)
         time.sleep(5)
         for view, tab in _VIEWS.items():
             for action, key in _keys(view).items():
                 if action not in times:
-                    for back in (b"\x1b", b"\x1b", tab):
+                    # Behind a question, keys count only once the keyboard was still.
+                    for back, still in ((b"\x1b", 0.1), (b"\x1b", STILL + 0.1), (tab, 0.1)):
                         app.send(back)
-                        app.rest(0.1, 0.6)
-                    times[action] = _effect(app, key)
+                        time.sleep(still)
+                    app.rest(0.05, 0.6)
+                    times[action], sign = _effect(app, key)
+                    signs += sign
     seen = sorted(((took, action) for action, took in times.items() if took == took), reverse=True)
     print(
         f"{len(seen)} keys at {count:,} containers, to their effect: median {seen[len(seen) // 2][0]:.0f} ms; slowest",
-        ", ".join(f"{action} {took:.0f}" for took, action in seen[: int(os.environ.get("N", 5))]),
+        ", ".join(f"{action} {took:.0f}" for took, action in seen[:5]),
     )
+    print(f"  {signs} said 'working...' first")
     print("  nothing to change for", ", ".join(action for action, took in times.items() if took != took) or "none")
 
 
@@ -82,8 +91,13 @@ def link() -> None:
         for columns, rows in ((80, 24), (160, 48), (200, 60)):
             with DNET.start(engine, columns=columns, rows=rows) as app:
                 app.when(listed)
-                time.sleep(3)
-                found = {"full repaint": _over_link(app, b""), "cursor": _over_link(app, b"j")}
+                for name in first_containers(engine, 20):
+                    engine.flip(name)  # fills the strip of events
+                time.sleep(5)
+                offset = app.written
+                found = {"full repaint": _over_link(app, b"")}
+                whole = app.since(offset)
+                found["cursor"] = _over_link(app, b"j")
                 found["other view"] = _over_link(app, b"3")
                 for name, key, text in (
                     ("filter", b"/", b"stack-0"),
@@ -96,6 +110,10 @@ def link() -> None:
             print(
                 f"  {columns}x{rows}:",
                 "; ".join(f"{name} {size:,} B {took:.0f}" for name, (size, took) in found.items()),
+            )
+            text = len(re.sub(rb" +", b" ", visible(whole)))
+            print(
+                f"    of the full repaint {text:,} B are text; {len(zlib.compress(whole)):,} B compressed as by ssh -C"
             )
 
 

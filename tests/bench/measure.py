@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import statistics
@@ -21,8 +22,6 @@ NAN = float("nan")
 class Sample:
     """Milliseconds, megabytes, percent of a core, bytes; ``nan`` is what never came."""
 
-    first: float = NAN
-    listed: float = NAN
     rss: float = NAN
     cpu: float = NAN
     keys: list[float] = field(default_factory=list)
@@ -30,6 +29,8 @@ class Sample:
     row_bytes: list[int] = field(default_factory=list)
     requests: float = NAN
     kilobytes: float = NAN
+    written: float = NAN
+    """Bytes a second to the terminal."""
 
     @property
     def key_p50(self) -> float:
@@ -42,13 +43,31 @@ class Sample:
         return percentile(self.keys, 0.9)
 
 
-def start(engine: BenchEngine, client: Client, rest: float = 0.0) -> tuple[float, float]:
-    """(first characters, first list) in ms after exec; then it may go on for ``rest`` seconds."""
+def start(engine: BenchEngine, client: Client, rest: float = 0.0) -> tuple[float, float, float]:
+    """Milliseconds from exec to the first characters, to the first list, and to the effect of a key pressed at that
+    list; then it may go on for ``rest`` seconds."""
     with client.start(engine) as app:
         first = app.when(lambda data: bool(visible(data).strip()))
         shown = app.when(listed)
+        time.sleep(0.02)  # the rest of that picture
+        offset = app.written
+        app.send(b"\x1b[B")
+        moved = app.when(client.moved, offset=offset, timeout=5)
         time.sleep(rest)
-        return ms(app.started, first), ms(app.started, shown)
+        return ms(app.started, first), ms(app.started, shown), ms(app.started, moved)
+
+
+def starts(cases: Sequence[tuple[Client, int]], rounds: int) -> list[list[float]]:
+    """Medians of :func:`start` for each program and number of containers. They take turns, so that all meet the same
+    machine."""
+    with contextlib.ExitStack() as stack:
+        engines = [stack.enter_context(BenchEngine(count)) for _, count in cases]
+        runs: list[list[tuple[float, ...]]] = [[] for _ in cases]
+        for _ in range(1 + rounds):  # the first warms the page cache
+            for (client, _), engine, found in zip(cases, engines, runs, strict=True):
+                found.append(start(engine, client))
+                time.sleep(0.5)  # the engine ends what it was asked
+    return [[percentile(times, 0.5) for times in zip(*found[1:], strict=True)] for found in runs]
 
 
 def ms(since: float, at: float | None) -> float:
@@ -64,6 +83,8 @@ def press(app: TerminalProgram, client: Client, count: int) -> list[float]:
         sent = app.send(b"\x1b[B" if number % 20 < 10 else b"\x1b[A")
         seen = app.when(client.moved, offset=offset, timeout=3)
         times.append(ms(sent, seen))
+        if sum(one != one for one in times) > 3:
+            break  # it answers no more
         time.sleep(0.05 + 0.013 * (number % 5))  # not in step with the frames
     return times
 
@@ -82,29 +103,25 @@ def first_containers(engine: BenchEngine, count: int) -> list[str]:
     return sorted(row["Names"][0].lstrip("/") for row in rows)[:count]
 
 
-def sample(client: Client, count: int, rate: float, *, starts: int = 3, keys: int = 30, window: float = 4.0) -> Sample:
+def sample(client: Client, count: int, rate: float, *, keys: int = 40, window: float = 10.0) -> Sample:
     """All figures of a program with ``count`` containers at ``rate`` events a second."""
     out = Sample()
-    with BenchEngine(count, rate) as engine:
-        start(engine, client, rest=3.0)  # warms the page cache, and compiles also what is read later
-        runs = [start(engine, client) for _ in range(starts)]
-        out.first = statistics.median(run[0] for run in runs)
-        out.listed = statistics.median(run[1] for run in runs)
-        with client.start(engine) as app:
-            app.when(listed)
-            time.sleep(4)
-            engine.reset()
-            before = app.cpu_seconds()
-            time.sleep(window)
-            out.cpu = (app.cpu_seconds() - before) / window * 100
-            requests, sizes = engine.counters()
-            sizes.pop("/events", None)
-            out.requests = sum(requests.values()) / window
-            out.kilobytes = sum(sizes.values()) / window / 1000
-            out.rss = app.rss() / 1e6
-            out.keys = press(app, client, keys)
-            if not rate:
-                out.event, out.row_bytes = flips(engine, app)
+    with BenchEngine(count, rate) as engine, client.start(engine) as app:
+        app.when(listed)
+        time.sleep(4)
+        engine.reset()
+        before, written = app.cpu_seconds(), app.written
+        time.sleep(window)
+        out.cpu = (app.cpu_seconds() - before) / window * 100
+        out.written = (app.written - written) / window
+        requests, sizes = engine.counters()
+        sizes.pop("/events", None)
+        out.requests = sum(requests.values()) / window
+        out.kilobytes = sum(sizes.values()) / window / 1000
+        out.rss = app.rss() / 1e6
+        out.keys = press(app, client, keys)
+        if not rate:
+            out.event, out.row_bytes = flips(engine, app)
     return out
 
 
@@ -154,9 +171,10 @@ def help_time(runs: int = 7) -> tuple[float, float]:
 
 
 def percentile(values: Sequence[float], part: float) -> float:
-    """The quantile of values; nan where there are none, or where one never came."""
-    if not values or any(value != value for value in values):
+    """The quantile of values, of which one that never came counts as endless; nan where there are none."""
+    if not values:
         return NAN
+    values = [value if value == value else float("inf") for value in values]
     return statistics.median(values) if part == 0.5 else sorted(values)[max(0, int(len(values) * part) - 1)]
 
 

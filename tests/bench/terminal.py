@@ -173,6 +173,8 @@ def screen(data: bytes) -> str:
             x += int(numbers or 1)
         elif final == "X":
             shown.setdefault(y, {}).update(dict.fromkeys(range(x, x + int(numbers)), " "))
+        elif final == "K":
+            shown[y] = {1: " "}  # sent at the start of a row only
         elif final == "J":
             shown.clear()
     return "\n".join(

@@ -171,3 +171,21 @@ def test_standard_error_may_go_to_a_file(tmp_path: Path) -> None:
         # THEN the screen is on the terminal all the same, and none of it is in the file
         assert program.when(shown)
         assert errors.read_bytes() == b""
+
+
+def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
+    # GIVEN a key that keeps the event loop busy until a file is there
+    code = (
+        "import os, sys, time; from tui.cli import main; from tui.screens.main import MainScreen\n"
+        "def press(self, key):\n"
+        f"    while not os.path.exists({str(tmp_path / 'go')!r}): time.sleep(0.01)\n"
+        f"MainScreen.press = press; main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(shown)
+        # WHEN it is pressed, THEN the sign comes meanwhile, and gives its place back afterwards
+        program.send(b"j")
+        assert program.when(lambda data: b"working..." in data)
+        offset = program.written
+        (tmp_path / "go").touch()
+        assert program.when(lambda data: "simulated" in screen(data), offset=offset)

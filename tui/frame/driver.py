@@ -5,12 +5,19 @@ from __future__ import annotations
 import re
 from functools import cached_property
 
+from textual.events import Key, Paste
+from textual.message import Message
+
+from tui.screens.painting import paint_row
 from tui.terminal.driver import LendingDriver
 from tui.terminal.memory import ScreenMemory
+from tui.terminal.working import WorkingSign
 
 _ALTERNATE, _PRIMARY = "\x1b[?1049h", "\x1b[?1049l"
 #: Around a frame, so that terminals show it in one go.
 _SYNC_START, _SYNC_END = "\x1b[?2026h", "\x1b[?2026l"
+#: Seconds after a key at which it is looked whether it is done: not before its effect was written.
+_SOON = 0.005
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
 #: The pointer's shape, the clipboard, a bell, modes: these leave the cells alone.
 _HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
@@ -34,6 +41,27 @@ class FrameDriver(LendingDriver):
     def memory(self) -> ScreenMemory:
         """The cells on the terminal."""
         return ScreenMemory()
+
+    @cached_property
+    def _working(self) -> WorkingSign:
+        return WorkingSign(super().write)
+
+    def process_message(self, message: Message) -> None:
+        """Passes input on, and looks out for the effect of a key."""
+        typed = isinstance(message, (Key, Paste)) and not self.held
+        if typed:
+            self._working.key_came()
+        super().process_message(message)
+        if typed:
+            self._loop.call_soon_threadsafe(self._loop.call_later, _SOON, self._app.call_after_refresh, self._key_done)
+
+    def input_paused(self) -> None:
+        self._working.show_if_due(self._app.size.width)
+
+    def _key_done(self) -> None:
+        if self._working.key_done():
+            self.memory.forget_row(1)
+            paint_row(self._app.screen, 0)
 
     def reveal(self) -> None:
         """Ends ``held``. Of the next frame only what differs is sent, also where it is a whole one."""

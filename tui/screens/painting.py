@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from typing import Any
+
+from textual.geometry import Region
 from textual.screen import Screen
 from textual.widget import Widget
 
@@ -19,6 +22,12 @@ def paint_now(screen: Screen[None]) -> None:
     if screen._dirty_widgets:
         screen._compositor.update_widgets(screen._dirty_widgets)
         screen._compositor_refresh()
+
+
+def paint_row(screen: Screen[Any], y: int) -> None:
+    """Paints a row at once."""
+    screen._compositor._dirty_regions.add(Region(0, y, screen.size.width, 1))
+    screen._compositor_refresh()
 
 
 def paint_all(screen: Screen[None]) -> None:

@@ -174,6 +174,8 @@ class LendingDriver(LinuxDriver):
                 ended = stopped in select.select([self.fileno, stopped], [], [], 0 if kept else wait)[0]
                 text = kept.popleft() if kept else self.keyboard.read()
                 wait = _ESCAPE if text else min(2 * wait, _LONGEST_WAIT)
+                if not text and not ended:
+                    self.input_paused()
                 now = time.monotonic()
                 for piece in escapes.feed(text, now) if text else escapes.tick(now):
                     if isinstance(piece, Escape):
@@ -190,6 +192,9 @@ class LendingDriver(LinuxDriver):
                 # A sequence that the parser cannot take: what follows is read afresh.
                 _log.exception("input that cannot be read")
                 parser, escapes = XTermParser(self._debug), Escapes()
+
+    def input_paused(self) -> None:
+        """Hook, on the input thread: nothing was typed for ``_ESCAPE`` seconds or more."""
 
     def _terminal_gone(self) -> None:
         """From any thread: as if the program had been told so by a signal."""

@@ -78,6 +78,10 @@ class ScreenMemory:
         self._rows.clear()
         self._cursor = ""
 
+    def forget_row(self, y: int) -> None:
+        """Somebody else wrote in a row (from 1)."""
+        self._rows.pop(y, None)
+
     def reduce(self, data: str, height: int = 0) -> str:
         """Returns the part of a frame that has to be sent; may be nothing. A frame that writes all of
         ``height`` rows from their start is sent whole: it mends whatever has disturbed the screen."""
@@ -92,19 +96,29 @@ class ScreenMemory:
             self._marks.clear()
         pieces = [(int(words[at]), int(words[at + 1]), words[at + 2].rstrip("\n")) for at in range(1, len(words), 3)]
         cursor = f"\x1b[{words[-3]};{words[-2]}H" if not words[-1] else ""
-        if height and [y for y, x, _ in pieces if x == 1][:height] == list(range(1, height + 1)) == [
-            y for y, _, text in pieces if text
-        ]:
+        whole = height and [(y, x) for y, x, text in pieces if text] == [(y + 1, 1) for y in range(height)]
+        if whole:
             self.forget()
         self._out, self._at, self._pen = [], None, ""
         for y, x, text in pieces:
             if text:
+                if whole and self._erases:
+                    self._erase(y, text)
                 self._write(y, x, text)
         if not self._out and cursor == self._cursor:
             return ""
         self._cursor = cursor
         self._use("")
         return "".join(self._out) + cursor
+
+    def _erase(self, y: int, text: str) -> None:
+        """Erases a row in the background with which ``text`` ends: most of its blanks need not be sent then."""
+        if (cells := self._parse(text)) is not None and cells.text:
+            background = parts(self._styles[ord(cells.styles[-1]) - 1])[2]
+            self._move(y, 1)
+            self._use_background(background)
+            self._out.append("\x1b[K")
+            self._rows[y] = _Row({}, Cells(" " * len(cells.text), self._mark(background) * len(cells.text)))
 
     def _write(self, y: int, x: int, text: str) -> None:
         row = self._rows.setdefault(y, _Row({}))
@@ -174,8 +188,7 @@ class ScreenMemory:
             text, style = cells.text[start:end], self._styles[ord(run[1]) - 1]
             self._move(y, x + start)
             blank = text.isspace() and not parts(style)[0]
-            if not (blank and blank_style(self._pen) == style):
-                self._use(with_ink_of(self._pen, style) if blank else style)
+            (self._use_background if blank else self._use)(style)
             if blank and self._erases and len(text) >= _ERASED:
                 self._out.append(f"\x1b[{len(text)}X")
             else:
@@ -189,6 +202,10 @@ class ScreenMemory:
         elif self._at != (y, x):
             self._out.append(f"\x1b[{y};{x}H")
         self._at = (y, x)
+
+    def _use_background(self, background: str) -> None:
+        if blank_style(self._pen) != background:
+            self._use(with_ink_of(self._pen, background))
 
     def _use(self, style: str) -> None:
         if style != self._pen:

@@ -6,6 +6,8 @@ from functools import lru_cache
 
 #: (attributes, foreground, background); a colour is its parameters, empty is the terminal's own.
 Parts = tuple[frozenset[str], str, str]
+#: Bold and dim, which 22 ends together.
+_WEIGHTS = frozenset({"1", "2"})
 
 
 @lru_cache(maxsize=1024)
@@ -19,6 +21,8 @@ def parts(style: str) -> Parts:
         if word == "0":
             attributes.clear()
             colours = {"3": "", "4": ""}
+        elif word == "22":
+            attributes -= _WEIGHTS
         elif word in ("38", "48"):
             size = 1 if rest and rest[-1] == "5" else 3
             taken = [word, *(rest.pop() for _ in range(min(len(rest), size + 1)))]
@@ -46,9 +50,9 @@ def switch(old: str, new: str) -> str:
     whole = f"\x1b[;{new}m" if new else "\x1b[m"
     if not old:
         return f"\x1b[{new}m"
-    if not had <= has:
+    if not had - has <= _WEIGHTS:
         return whole
-    wanted = sorted(has - had)
+    wanted = sorted(has - had) if had <= has else ["22", *sorted(has - (had - _WEIGHTS))]
     if new_front != front:
         wanted.append(new_front or "39")
     if new_back != back:

@@ -16,7 +16,7 @@ from tui.terminal.sgr import parts, switch
 STYLES = ("", "38;5;253;48;5;233", "38;5;253;48;5;234", "1;38;5;75;48;5;233", "4;38;2;1;2;3;48;2;4;5;6", "2", "31;42")
 WIDTH, HEIGHT = 30, 4
 
-_TOKEN = re.compile(r"\x1b\[(\d+);(\d+)H|\x1b\[(\d*)C|\x1b\[([0-9;]*)m|\x1b\[(\d+)X|([^\x1b])")
+_TOKEN = re.compile(r"\x1b\[(\d+);(\d+)H|\x1b\[(\d*)C|\x1b\[([0-9;]*)m|\x1b\[(\d+X|K)|([^\x1b])")
 
 
 class Terminal:
@@ -44,7 +44,9 @@ class Terminal:
             elif char == "\n":
                 self.y += 1
             elif erased:
-                self.cells |= {(self.y, self.x + n): (" ", parts(self.pen)[2]) for n in range(int(erased))}
+                self.cells |= {
+                    (self.y, self.x + n): (" ", parts(self.pen)[2]) for n in range(int(erased[:-1] or WIDTH + 1))
+                }
             else:
                 attributes, _, background = style = parts(self.pen)
                 # Of a blank only the background is seen, unless it is underlined, reversed or struck.
@@ -119,7 +121,8 @@ def test_a_line_of_uncertain_width_is_sent_as_it_is(text: str) -> None:
 def test_a_switch_of_style_says_what_differs() -> None:
     assert switch("38;5;253;48;5;233", "38;5;75;48;5;233") == "\x1b[38;5;75m"
     assert switch("38;5;253;48;5;233", "1;38;5;253;48;5;233") == "\x1b[1m"
-    assert switch("1;38;5;253", "38;5;253") == "\x1b[;38;5;253m"
+    assert switch("1;38;5;253", "38;5;253") == "\x1b[22m"
+    assert switch("4;38;5;253", "38;5;253") == "\x1b[;38;5;253m"
     assert switch("38;5;1", "") == "\x1b[m"
     assert switch("31;42", "42") == "\x1b[39m"
 
@@ -185,4 +188,4 @@ def test_symbols_of_ours_are_one_cell_wide() -> None:
 )
 def test_blanks_are_erased_only_where_they_keep_their_colour(environ: dict[str, str], erased: bool) -> None:
     sent = ScreenMemory(erases_in_colour(environ)).reduce(FULL, HEIGHT)
-    assert ("\x1b[14X" in sent, " " * 14 in sent) == (erased, not erased)
+    assert ("\x1b[K" in sent, " " * 14 in sent) == (erased, not erased)

@@ -1,0 +1,126 @@
+"""The first picture in a real terminal: drawn before Textual is imported, taken over in place, with the keys typed."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from backends.fake.threaded import ThreadedFakeServer
+from tests.bench.terminal import TerminalProgram, screen
+from tests.unit.terminal.test_screen_memory import cells_of
+
+MODULES = Path(__file__).with_name("first_picture_modules.txt")
+#: The program with a clock that stands and no time limits. It waits before its first picture until the file ``draw``
+#: is there, and behind it for ``load``.
+_PROGRAM = """
+import os, sys, time
+time.time = lambda now=time.time(): now
+from backends.engine import client, prefetch
+from tui.start import opening
+from tui.cli import main
+prefetch.FRESH = client.REST = opening._PATIENCE = 600.0
+folder, load, write = sys.argv[1], opening.Opening.load, opening.write
+def until(name, also=lambda: True):
+    while not (os.path.exists(f"{folder}/{name}") and also()):
+        time.sleep(0.005)
+def late_load(self, answers, kinds):
+    until("draw", lambda: answers.arrived)
+    load(self, answers, kinds)
+def noting_write(text):
+    with open(f"{folder}/modules", "w") as file:
+        print(*sorted(sys.modules), file=file)
+    write(text + "\\a")
+    until("load")
+opening.Opening.load, opening.write = late_load, noting_write
+sys.exit(main(sys.argv[2:]))
+"""
+_MODES = re.compile(r"\x1b\[[?><][0-9;$]*[a-z]|\x1b\].*?(\x07|\x1b\\)")
+
+
+@contextlib.contextmanager
+def drawn(folder, scene, *options, size=(160, 48), blind=b""):
+    """The program, stopped behind its first picture."""
+    with ThreadedFakeServer(scene) as server:
+        words = [sys.executable, "-c", _PROGRAM, str(folder), "-H", f"unix://{server.socket_path}", *options]
+        with TerminalProgram(words, columns=size[0], rows=size[1]) as program:
+            assert program.when(lambda data: data.endswith(b"? help "))
+            program.skeleton = program.written
+            program.send(blind)
+            (folder / "draw").touch()
+            assert program.when(lambda data: data.endswith(b"\a")), screen(program.since(0))
+            yield program
+
+
+def shows(program, text):
+    assert program.when(lambda data: text in screen(data)), screen(program.since(0))
+
+
+@pytest.mark.parametrize(
+    ("scene", "options", "size"),
+    [
+        ("demo", "", (80, 24)),
+        ("demo", "--theme light", (160, 48)),
+        ("quiet", "--view services --theme ansi", (80, 24)),
+        ("quiet", "--view tasks --readonly", (200, 60)),
+        ("plain", "--view stacks --no-color --ascii", (120, 36)),
+        ("worker", "--view services", (160, 48)),
+    ],
+)
+def test_the_app_leaves_the_first_picture_standing(tmp_path, scene, options, size):
+    with drawn(tmp_path, scene, *options.split(), size=size) as program:
+        first, offset = cells_of(program.since(program.skeleton)[:-1].decode()), program.written
+        # WHEN the app has painted for the first time
+        (tmp_path / "load").touch()
+        assert program.when(lambda data: b"\x1b[1;1H" in data.partition(b"help")[2], offset=offset)
+        frame = program.since(offset).partition(b"help")[0].decode()
+    # THEN it has only added: the keys in the last row and in rules, a scroll bar
+    sent = cells_of(_MODES.sub("", frame))
+    assert all(char == " " for at, (char, _) in sent.items() if at not in first)
+    changed = {at: cell for at, cell in sent.items() if cell != first.get(at, cell)}
+    assert {at: cell for at, cell in changed.items() if at[0] < size[1] and first[at][0] not in " ─-"} == {}
+    assert len({y for (y, _), (char, _) in changed.items() if char not in "▕|"}) <= 3
+
+
+def test_exactly_these_modules_are_imported_for_it(tmp_path):
+    with drawn(tmp_path, "quiet", "--view", "containers"):
+        loaded = (tmp_path / "modules").read_text().split()
+    # A module more is a later start: import it where it is used, or add it to the list for a reason.
+    assert [name for name in loaded if name.startswith(("tui", "backends"))] == MODULES.read_text().split()
+    packages = {name.partition(".")[0] for name in loaded if not name.startswith("_")} - sys.stdlib_module_names
+    assert packages - {"typing_extensions", "sitecustomize"} == {"backends", "tui", "msgspec", "rich"}
+    assert not {"rich.console", "rich.text", "http", "email", "statistics", "difflib", "argparse"} & set(loaded)
+
+
+def test_text_from_outside_stays_text(tmp_path):
+    with drawn(tmp_path, "hostile", "--view", "containers") as program:
+        picture = program.since(program.skeleton)[:-1].decode()
+    assert "␛" in picture
+    assert re.sub(r"\x1b\[[0-9;]*[HCXm]", "", picture).isprintable()
+
+
+def test_keys_typed_meanwhile_count(tmp_path):
+    with drawn(tmp_path, "quiet") as program:
+        # WHEN another view, a filter and a key for its row are typed before Textual is there
+        program.send(b"3/who\rs")
+        (tmp_path / "load").touch()
+        # THEN each has met what the one before it brought
+        shows(program, "Scale edge_whoami")
+
+
+def test_a_key_typed_before_any_row_was_shown_changes_nothing(tmp_path):
+    with drawn(tmp_path, "quiet", "--view", "containers", blind=b"jr") as program:
+        (tmp_path / "load").touch()
+        shows(program, "typed before the list was shown")
+
+
+def test_another_size_meanwhile_is_painted_whole(tmp_path):
+    with drawn(tmp_path, "quiet", "--view", "services") as program:
+        offset = program.written
+        program.resize(80, 24)
+        (tmp_path / "load").touch()
+        assert program.when(lambda data: b"? help" in screen(data).encode(), offset=offset)
+        assert screen(program.since(offset)).startswith(" dnet")
