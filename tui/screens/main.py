@@ -76,9 +76,16 @@ _running: set[asyncio.Task[None]] = set()
 _CLASSES = ("-narrow", "-list-over", "-wide", "-huge", "-short", "-low")
 
 
+class Host(Container):
+    """Holds the pages."""
+
+    BLANK = True
+
+
 class MainScreen(Screen[None]):
     """Shows one place at a time, takes all keys, and is the ``Ui`` of actions."""
 
+    BLANK = True
     DEFAULT_CSS = """
     MainScreen { layout: vertical; layers: base over toast; overflow: hidden; }
     MainScreen > Bar { height: 1; }
@@ -93,7 +100,7 @@ class MainScreen(Screen[None]):
         self.past = History(start)
         self.detail_size = DETAIL_SIZES[0]
         self.moment: Moment = Moment(session.cluster.snapshot, session.clock())
-        self.host = Container(id="host")
+        self.host = Host(id="host")
         self.command = CommandPane(id="command")
         self.box = Box(id="box")
         self.prompt_pane = Prompt(id="prompt")

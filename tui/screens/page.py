@@ -37,6 +37,8 @@ class Page(Widget):
     Page { width: 1fr; height: 1fr; }
     """
 
+    BLANK = True  # spares Textual's styles and filters for each of its rows, at every painting
+
     shape: Layout = Layout()
     """Layout of the screen; see :meth:`adapt`."""
 

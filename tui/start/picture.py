@@ -75,7 +75,8 @@ def _page(
     table.resize(area.width, area.height, width >= WIDE)
     table.changed(delta, (None, 0))
     notice = states.notice(moment, spec.id, max(20, area.width))
-    lines = table.screen(TableLook(focused=True, notice=notice), 0.0)
+    unlisted = place.view != "overview" and not spec.needs <= moment.snapshot.listed.keys()
+    lines = table.screen(TableLook(focused=True, notice=notice, connecting=unlisted), 0.0)
     thumb = table.scroll.thumb(table.row_lines.lines)
     title = titles.path(moment.snapshot, place, spec.title)
     panes = {
