@@ -118,7 +118,8 @@ class ScreenMemory:
             self._move(y, 1)
             self._use_background(background)
             self._out.append("\x1b[K")
-            self._rows[y] = _Row({}, Cells(" " * len(cells.text), self._mark(background) * len(cells.text)))
+            known = len(cells.text) - 1  # the last cell is written: see ``_send``
+            self._rows[y] = _Row({}, Cells(" " * known, self._mark(background) * known))
 
     def _write(self, y: int, x: int, text: str) -> None:
         row = self._rows.setdefault(y, _Row({}))
@@ -191,9 +192,13 @@ class ScreenMemory:
             (self._use_background if blank else self._use)(style)
             if blank and self._erases and len(text) >= _ERASED:
                 self._out.append(f"\x1b[{len(text)}X")
-            else:
-                self._out.append(text)
-                self._at = (y, x + end)
+                if end < len(cells.text):
+                    continue
+                # tmux leaves erased cells at the end of a row out of its captures.
+                self._move(y, x + end - 1)
+                text = " "
+            self._out.append(text)
+            self._at = (y, x + end)
 
     def _move(self, y: int, x: int) -> None:
         if self._at is not None and self._at[0] == y and self._at[1] < x:
