@@ -21,7 +21,7 @@ import itertools
 import os
 import re
 import stat
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -80,11 +80,35 @@ class Trust:
         return [*certificates, *ordered] if self.authorities else ordered
 
 
+class _File:
+    """Lines of a known_hosts file, sorted so that hundreds of hosts need not each be matched with all of them."""
+
+    def __init__(self, entries: Iterable[HostKeyEntry] = ()) -> None:
+        self.entries = tuple(entries)
+        self._plain: dict[str, list[HostKeyEntry]] = {}
+        self._hashed: list[tuple[Callable[[bytes], bool], HostKeyEntry]] = []
+        self._others: list[HostKeyEntry] = []
+        for entry in self.entries:
+            if entry.names.startswith("|") and (parts := _hashed(entry.names)):
+                self._hashed.append((_hash_test(*parts), entry))
+            elif entry.names.startswith("|") or _WILD.search(entry.names):
+                self._others.append(entry)
+            else:
+                for name in set(entry.names.lower().split(",")):
+                    self._plain.setdefault(name, []).append(entry)
+
+    def candidates(self, host: str) -> list[HostKeyEntry]:
+        """Returns all lines that may concern a host, in their order."""
+        name = host.lower().encode()
+        hashed = [entry for fits, entry in self._hashed if fits(name)]
+        return sorted([*self._plain.get(host.lower(), ()), *hashed, *self._others], key=lambda entry: entry.line)
+
+
 class KnownHosts:
     """Cache of all known_hosts files, read again only after a change."""
 
     def __init__(self) -> None:
-        self._files: dict[str, tuple[tuple[int, int], tuple[HostKeyEntry, ...]]] = {}
+        self._files: dict[str, tuple[tuple[int, int], _File]] = {}
 
     def trust(self, target: Target) -> Trust:
         """Returns the known keys of a target. Raises ``HostKeyRefused`` where the revoked keys are unknown, as OpenSSH
@@ -158,7 +182,7 @@ class KnownHosts:
     def _matching(self, target: Target, name: str, unread: dict[str, None]) -> Iterator[HostKeyEntry]:
         for path in (*target.known_hosts, *target.system_known_hosts):
             try:
-                entries = self._entries(path)
+                entries = self._file(path).candidates(name)
             except OSError as error:
                 unread[f"{path}: {(error.strerror or str(error)).lower()}"] = None
                 continue
@@ -172,26 +196,26 @@ class KnownHosts:
         found: dict[str, None] = {}
         for path in (*target.known_hosts, *target.system_known_hosts):
             with contextlib.suppress(OSError):
-                for entry in self._entries(path):
+                for entry in self._file(path).entries:
                     if not entry.marker and data in entry.key and not matches(entry.names, target.key_name):
                         name = "a hashed name" if entry.names.startswith("|") else entry.names
                         found[f"{name} ({path} line {entry.line})"] = None
         return tuple(found)[:_MOST_KNOWN_AS]
 
-    def _entries(self, path: str) -> tuple[HostKeyEntry, ...]:
+    def _file(self, path: str) -> _File:
         """Reads the lines of a file; none if it does not exist, as for OpenSSH. Raises ``OSError`` for an unreadable
         one."""
         try:
             status = os.stat(path)
         except (FileNotFoundError, NotADirectoryError):
-            return ()
+            return _File()
         if not stat.S_ISREG(status.st_mode) and not stat.S_ISDIR(status.st_mode):
-            return ()  # /dev/null
+            return _File()  # /dev/null
         stamp = (status.st_mtime_ns, status.st_size)
         found = self._files.get(path)
         if found is None or found[0] != stamp:
             with open(path, "rb") as file:
-                found = self._files[path] = (stamp, tuple(_entries(path, file.read())))
+                found = self._files[path] = (stamp, _File(_entries(path, file.read())))
         return found[1]
 
 
@@ -322,7 +346,7 @@ def matches(names: str, host: str) -> bool:
     if names.startswith("|"):
         return _hash_matches(names, host)
     if not _WILD.search(names):
-        return host in names.lower().split(",")  # true for nearly all of thousands of lines
+        return host in names.lower().split(",")
     found = False
     for pattern in names.split(","):
         negated = pattern.startswith("!")
@@ -346,9 +370,19 @@ def broken(names: str) -> bool:
 
 def _hash_matches(names: str, host: str) -> bool:
     hashed = _hashed(names)
-    return hashed is not None and hmac.compare_digest(
-        hmac.new(hashed[0], host.encode(), hashlib.sha1).digest(), hashed[1]
-    )
+    return hashed is not None and _hash_test(*hashed)(host.encode())
+
+
+def _hash_test(salt: bytes, digest: bytes) -> Callable[[bytes], bool]:
+    """Returns a test for the name behind a hash, with the salt taken in once for all names."""
+    salted = hmac.new(salt, digestmod=hashlib.sha1)
+
+    def fits(name: bytes) -> bool:
+        made = salted.copy()
+        made.update(name)
+        return made.digest() == digest
+
+    return fits
 
 
 def _hashed(names: str) -> tuple[bytes, bytes] | None:

@@ -12,7 +12,7 @@ import asyncssh
 import pytest
 
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
-from backends.ssh.hostkeys import KnownHosts, hashed, matches, remember
+from backends.ssh.hostkeys import HostKeyEntry, KnownHosts, _File, hashed, matches, remember
 from backends.ssh.target import Target
 from tests.unit.ssh.ssh_double import key, rsa_key
 
@@ -280,3 +280,9 @@ def test_a_name_that_would_be_read_differently_is_not_written(tmp_path: Path, al
 @pytest.mark.parametrize("names", ["10.0.0.*", "10.0.0.7", "*.7,!10.1.*"])
 def test_addresses_are_names_as_well(names: str) -> None:
     assert matches(names, "10.0.0.7")
+
+
+def test_a_host_is_matched_with_the_lines_that_may_concern_it_in_their_order() -> None:
+    names = ["other", "work*", hashed("worker"), hashed("other"), "a,WORKER,worker", "|1|damaged"]
+    file = _File(HostKeyEntry("file", line, "", name, "") for line, name in enumerate(names))
+    assert [entry.line for entry in file.candidates("Worker")] == [1, 2, 4, 5]
