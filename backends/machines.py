@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import gc
 import logging
 import resource
 from collections.abc import Callable, Mapping
@@ -23,9 +25,11 @@ from backends.transport.ssh import SshTransport, transport_of
 
 _log = logging.getLogger(__name__)
 
-#: Open files that a swarm of any size may take: about eight for each node. With the usual limit of 1024, a hundred
+#: Open files that a swarm of any size may take: up to eight for each node. With the usual limit of 1024, a hundred
 #: nodes would be too many.
 _FILES = 65_536
+#: From so many nodes on, garbage is collected only after so many new objects, for so many seconds.
+_MANY, _RARELY, _CONNECTING = 50, 50_000, 5.0
 
 
 class Machines:
@@ -73,6 +77,8 @@ class Machines:
         made = SshTransport(resolve, self.pool, endpoint=f"ssh://{node.name}", sudo=self.sudo, on_return=on_return)
         made.told = lambda: self.told()
         self._transports[node.id] = made
+        if len(self._transports) == _MANY:
+            _collect_rarely()
         return made
 
     async def test(self, node: Node, mapping: NodeMapping) -> Reach:
@@ -152,6 +158,15 @@ class Machines:
         """Returns the login to the engine we are started on; ``None`` where that is not over SSH."""
         link = self.first.link if isinstance(self.first, SshTransport) else None
         return link.target if link is not None else None
+
+
+def _collect_rarely() -> None:
+    """Holds the collector back while nodes are connected: each brings a thousand objects that stay, and looking through
+    them again and again finds nothing."""
+    before = gc.get_threshold()
+    if 0 < before[0] < _RARELY:
+        gc.set_threshold(_RARELY)
+        asyncio.get_running_loop().call_later(_CONNECTING, gc.set_threshold, *before)
 
 
 def _more_files() -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import os
 import pwd
 import re
@@ -74,6 +75,7 @@ class SshConfig:
         self._home = home or Path(folders.home())
         self._file = file
         self._program = program
+        self._which = functools.cache(shutil.which)
         self._known: dict[tuple[str, str, int], SshSettings] = {}
         self._blocks: Blocks | None = None
         self._alike: dict[tuple[tuple[bool, ...], str, int], SshSettings] = {}
@@ -89,6 +91,7 @@ class SshConfig:
         """Forgets all settings: the files may have been edited."""
         self._known.clear()
         self._alike.clear()
+        self._which.cache_clear()
         self._blocks = None
 
     async def settings(self, host: str, user: str = "", port: int = 0) -> SshSettings:
@@ -97,7 +100,7 @@ class SshConfig:
         key = (host, user, port)
         async with self._gate:
             if key not in self._known:
-                program = shutil.which("ssh") if self._program is None else self._program
+                program = self._which("ssh") if self._program is None else self._program
                 if program:
                     self._known[key] = await self._told(program, host, user, port)
                 else:

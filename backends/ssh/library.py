@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import importlib
 import logging
-import sys
+from concurrent.futures import Future, ThreadPoolExecutor
 
 
 async def load() -> None:
     """Imports asyncssh on a thread, so that the screen goes on meanwhile. Afterwards functions import it themselves at
     no cost; at the head of a module it may only be imported under ``TYPE_CHECKING``."""
-    if "asyncssh" not in sys.modules:
-        await asyncio.to_thread(importlib.import_module, "asyncssh")
+    if not _importing().done():
+        await asyncio.shield(asyncio.wrap_future(_importing()))
     quiet()
+
+
+@functools.cache
+def _importing() -> Future[object]:
+    """One import for all who wait. ``sys.modules`` does not tell its end: a module is there from its first line on."""
+    return ThreadPoolExecutor(1).submit(importlib.import_module, "asyncssh")
 
 
 def quiet() -> None:

@@ -127,6 +127,8 @@ class Offers:
             if key is None:
                 raise self._locked(identity)
             self._record.used = f"key {identity.path}"
+            if algorithm == b"ssh-ed25519":  # quicker than the way to a thread; RSA and security keys are not
+                return bytes(key.sign(data, algorithm))
             return bytes(await asyncio.to_thread(key.sign, data, algorithm))
 
         async def sign_certified(data: bytes, algorithm: bytes) -> bytes:
