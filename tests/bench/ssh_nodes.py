@@ -6,14 +6,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import random
 import signal
+import socket
 import sys
 import time
+import warnings
 from pathlib import Path
 from typing import Any
 
-import asyncssh
 import msgspec
 
 from backends.fake.make.cluster import add_cluster
@@ -25,6 +27,9 @@ from backends.fake.server import FakeServer
 from backends.fake.world import World
 from backends.watcher.program import TITLE
 from backends.watcher.reports import ID_LENGTH, Counters, Hello, LoadReport, NodeCounters, Report
+
+with warnings.catch_warnings(action="ignore"):  # of key types that it still knows
+    import asyncssh
 
 #: Containers on each node, where nothing else is said, and seconds between two rounds of figures.
 BOXES, EVERY = 8, 3.0
@@ -110,16 +115,17 @@ async def _serve(folder: Path, nodes: int, boxes: int) -> None:
             server = FakeServer(made, folder / f"{number}.sock", node=name(number))
             await stack.enter_async_context(server)
         numbers = {address(number): number for number in range(nodes)}
+        # Keeps the port from being given away, and tells one that all addresses can have.
+        port = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
         acceptor = await asyncssh.listen(
-            "0.0.0.0",
-            0,
+            list(numbers),
+            port,
             server_factory=lambda: _Server(folder, numbers),
             process_factory=lambda process: _watch(process, ids[numbers[process.get_extra_info("sockname")[0]]]),
             server_host_keys=[host_key],
             authorized_client_keys=str(folder / "authorized"),
             encoding=None,
         )
-        port = acceptor.get_port()
         public = host_key.export_public_key("openssh").decode().strip()
         lines = [f"[{address(number)}]:{port} {public}\n" for number in range(nodes)]
         (folder / "known_hosts").write_text("".join(lines))
@@ -127,6 +133,8 @@ async def _serve(folder: Path, nodes: int, boxes: int) -> None:
             f"Host *\n  Port {port}\n  User ops\n  IdentityFile {folder}/key\n  IdentityAgent none\n"
             f"  UserKnownHostsFile {folder}/known_hosts\n"
         )
+        gc.freeze()
+        gc.set_threshold(100_000)
         print("ready", flush=True)
         await end.wait()
         acceptor.close()
