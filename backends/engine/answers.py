@@ -9,7 +9,17 @@ import msgspec
 from msgspec import Struct
 
 from backends.api import Json
-from backends.errors import ApiError, BackendError, BadAnswer, Conflict, NoQuorum, NotFound, NotManager, Unsupported
+from backends.errors import (
+    ApiError,
+    BackendError,
+    BadAnswer,
+    Conflict,
+    NoQuorum,
+    NotFound,
+    NotManager,
+    TimedOut,
+    Unsupported,
+)
 from backends.model import ClockOffset, Kind, Value
 from backends.wire import decode
 
@@ -26,6 +36,28 @@ class Answer(Struct, frozen=True):
     content_type: str
     date: str
     """``Date`` header."""
+
+
+def head_of(head: bytes) -> tuple[int, dict[str, str]]:
+    """Returns status and headers, their names in lower case. Raises ``ValueError``."""
+    lines = head.decode("latin-1").split("\r\n")
+    version, _, rest = lines[0].partition(" ")
+    if not version.startswith("HTTP/1."):
+        raise ValueError("no HTTP answer")
+    headers = {}
+    for line in lines[1:]:
+        name, _, value = line.partition(":")
+        headers[name.strip().lower()] = value.strip()
+    return int(rest.split(" ", 1)[0]), headers
+
+
+def too_late(what: str, limit: float, error: Exception) -> TimedOut:
+    """Returns the error for a request that was not answered in time."""
+    return TimedOut(
+        f"The engine did not answer {what} within {limit:.3g} s.",
+        hint="It may be overloaded or hang: see its log.",
+        original=str(error),
+    )
 
 
 def listed(kind: Kind, body: bytes, node_id: str, now: float) -> Sequence[Value]:

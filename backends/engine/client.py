@@ -43,11 +43,14 @@ from backends.wire import decode
 if TYPE_CHECKING:
     from backends.engine.exec import HijackedExec
     from backends.engine.sdk import HttpSession, ResponseStream
-    from backends.engine.streams import Parser, Reader
+    from backends.engine.streams import Channel, Parser, Reader
+    from backends.ssh.direct import Direct
 
 
 _log = logging.getLogger(__name__)
 _VERSION = re.compile(r"\A/v\d+\.\d+(?=/)")
+#: Bytes of an answer that is decoded sooner than it is handed to a thread.
+_SMALL = 32 * 1024
 
 
 def unversioned(path: str) -> str:
@@ -99,6 +102,7 @@ class SdkEngine:
         self._version_body = b""
         self._node_id: str | None = None
         self._readers: set[Reader[Any]] = set()
+        self._following: set[asyncio.Task[None]] = set()
         self._execs: set[HijackedExec] = set()
         self._closed = False
 
@@ -314,6 +318,8 @@ class SdkEngine:
             self._prefetch.shown.set()
         for reader in tuple(self._readers):
             reader.stop(Disconnected("The connection to the engine has been closed."))
+        for reading in self._following:
+            reading.cancel()
         for session in tuple(self._execs):
             await session.close()
         self._pool.close()
@@ -344,6 +350,16 @@ class SdkEngine:
         small = found.take_small(path) if found is not None else None
         if found is not None and small is not None:
             return decoded(self._counted(path, small), "", found.started)
+        if (direct := self._direct) is not None:
+            asked, name = self._clock(), path.partition("?")[0]
+            self._counter.request("GET", path)
+            with noted("GET", path):
+                request = self._get(self._versioned(path) if prefix else path)
+                answer = await direct.get(request, f"GET {name}", limit, self._counter)
+            self._counter.received(len(answer.body))
+            if len(answer.body) <= _SMALL:
+                return decoded(answer.body, answer.date, asked)
+            return await self._pool.run(lambda _: decoded(answer.body, answer.date, asked), limit, name)
 
         def fetch(left: float) -> _T:
             if found is not None and found.has(path):
@@ -355,6 +371,14 @@ class SdkEngine:
             return decoded(answer.body, answer.date, asked)
 
         return await self._pool.run(fetch, limit, path.partition("?")[0])
+
+    @property
+    def _direct(self) -> Direct | None:
+        """Way for reads that needs no thread; only SSH has one."""
+        return getattr(self._transport, "direct", None)
+
+    def _get(self, path: str) -> bytes:
+        return self.front.request("GET", path, {"Accept-Encoding": "identity"})
 
     def _counted(self, path: str, body: bytes) -> bytes:
         self._counter.request("GET", path)
@@ -408,6 +432,14 @@ class SdkEngine:
 
         channel: Channel[_T] = Channel(capacity, dropping=not endless)
         self._counter.request(method, path)
+        if endless and (direct := self._direct) is not None:
+            reading = await self._follow(direct, path, params, parser, channel, what)
+            try:
+                yield Batches(channel, shape)
+            finally:
+                channel.end()
+                reading.cancel()
+            return
 
         def opened(path: str, *, limit: float, params: Mapping[str, str]) -> ResponseStream:
             return self._http().stream(path, limit=limit, params=params, method=method, headers=more)
@@ -432,3 +464,29 @@ class SdkEngine:
             reader.stop()
             self._readers.discard(reader)
             await reader.parted()
+
+    async def _follow(
+        self, direct: Direct, path: str, params: Mapping[str, str], parser: Parser[_T], channel: Channel[_T], what: str
+    ) -> asyncio.Task[None]:
+        """Opens an endless stream without a thread; returns the task that feeds the channel."""
+        from backends.engine.streams import Overflow
+
+        def take(data: bytes) -> None:
+            self._counter.received(len(data))
+            try:
+                channel.put(parser.feed(data))
+            except Overflow:
+                raise Disconnected(f"The {what} came faster than they could be taken in.") from None
+
+        def ended(reading: asyncio.Task[None]) -> None:
+            self._following.discard(reading)
+            error = None if reading.cancelled() else reading.exception()
+            lost = Disconnected(f"The connection ended while the {what} were read.", original=str(error or ""))
+            channel.end(error if isinstance(error, BackendError) else lost)
+
+        request = self._get(self._versioned(f"{path}?{urlencode(params)}" if params else path))
+        with noted("GET", path):
+            reading = await direct.follow(request, f"GET {path}", self._timeouts.header(what), self._counter, take)
+        self._following.add(reading)
+        reading.add_done_callback(ended)
+        return reading

@@ -1,8 +1,8 @@
-"""Session of the docker SDK on a unix socket; the only module that knows the internals of the SDK, requests and
-urllib3.
+"""Connections of the docker SDK on a unix socket; the only module that knows the internals of the SDK and urllib3.
 
 Everything here blocks and runs on threads of our own. The SDK is imported on first use: it costs about 100 ms. Its
-client is not used: it reads docker's configuration differently from the docker CLI, and fails over it.
+client is not used: it reads docker's configuration differently from the docker CLI, and fails over it. Nor is
+requests, whose cookies, hooks and merged settings double the cost of a request.
 """
 
 from __future__ import annotations
@@ -11,25 +11,52 @@ import contextlib
 import functools
 import socket
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlencode
 
-from backends.engine.answers import Answer, message_of, refusal
+from backends.engine.answers import Answer, message_of, refusal, too_late
 from backends.engine.counter import Counter
 from backends.engine.front import Front
 from backends.engine.limits import Deadline
 from backends.errors import BackendError, BadAnswer, Disconnected, PermissionRefused, TimedOut, Unreachable
 
 if TYPE_CHECKING:
-    import requests
+    from urllib3 import BaseHTTPResponse, HTTPConnectionPool
 
 #: The SDK's URL of any unix socket.
 _BASE = "http+docker://localhost"
 _CONNECT_LIMIT = 5.0
 _CHUNK = 1024 * 1024
-#: Idle connections kept: more than are ever used at once, since a full pool writes a log line. The pool is filled with
-#: blanks when it is created, which takes time for hundreds of engines.
-_CONNECTIONS = 32
+#: Idle connections kept: more than the calls of an engine that run at once. The pool is filled with blanks when it is
+#: created, which takes time for hundreds of engines.
+_CONNECTIONS = 8
+
+
+@functools.cache
+def _pool_class() -> Callable[[str, Counter], HTTPConnectionPool]:
+    """Returns the SDK's pool, on sockets that tell slow from silent."""
+    from docker.transport.unixconn import UnixHTTPConnection, UnixHTTPConnectionPool
+
+    class Connection(UnixHTTPConnection):
+        counter: Counter
+
+        def connect(self) -> None:
+            self.sock = PatientSocket(self.counter)
+            self.sock.settimeout(self.timeout)
+            self.sock.connect(self.unix_socket)
+
+    class Pool(UnixHTTPConnectionPool):
+        def __init__(self, socket_path: str, counter: Counter) -> None:
+            super().__init__(_BASE, socket_path, maxsize=_CONNECTIONS)
+            self._counter = counter
+
+        def _new_conn(self) -> Any:
+            made = Connection(_BASE, self.socket_path)
+            made.counter = self._counter
+            return made
+
+    return Pool
 
 
 class HttpSession:
@@ -37,37 +64,11 @@ class HttpSession:
 
     def __init__(self, socket_path: str, front: Front, counter: Counter) -> None:
         """``counter`` counts all data as it arrives."""
-        import requests
-        from docker.transport import UnixHTTPAdapter
-        from docker.transport.unixconn import UnixHTTPConnection
-
-        class Connection(UnixHTTPConnection):
-            """The SDK's connection on a socket that tells slow from silent."""
-
-            def connect(self) -> None:
-                self.sock = PatientSocket(counter)
-                self.sock.settimeout(self.timeout)
-                self.sock.connect(self.unix_socket)
-
-        class OnePool(UnixHTTPAdapter):
-            """Adapter with one pool; the SDK's own keeps one per URL, and opens a new connection for nearly every
-            request."""
-
-            def get_connection(self, url: object, proxies: object = None) -> Any:
-                pool: Any = super().get_connection(_BASE, proxies)
-                pool._new_conn = lambda: Connection(_BASE, self.socket_path, self.timeout)
-                return pool
-
         self._deadline = functools.partial(Deadline, spared=lambda: counter.arriving)
-        self._http = requests.Session()
-        # Proxies and .netrc do not concern a unix socket, and reading them costs at every request.
-        self._http.trust_env = False
-        adapter = OnePool(f"http+unix://{socket_path}", 60, max_pool_size=_CONNECTIONS)
-        self._http.mount("http+docker://", adapter)
-        self._base = f"{_BASE}{front.prefix}"
+        self._http = _pool_class()(socket_path, counter)
+        self._prefix = front.prefix
         # Streams are read uncompressed as they arrive.
-        headers = {**front.headers, "Accept-Encoding": "identity"}
-        self._headers = {name: text.encode() for name, text in headers.items()}
+        self._headers = {**front.headers, "Accept-Encoding": "identity"}
 
     def ask(
         self,
@@ -84,10 +85,10 @@ class HttpSession:
         what = f"{method} {path.partition('?')[0]}"
         with _translated(what, limit), self._send(method, path, limit, params, body, headers) as response:
             content = _read_all(response, deadline, what)
-        if response.status_code >= 300:
-            raise refusal(response.status_code, message_of(content))
+        if response.status >= 300:
+            raise refusal(response.status, message_of(content))
         told = response.headers
-        return Answer(response.status_code, content, told.get("Content-Type", ""), told.get("Date", ""))
+        return Answer(response.status, content, told.get("Content-Type", ""), told.get("Date", ""))
 
     def stream(
         self,
@@ -102,13 +103,13 @@ class HttpSession:
         what = f"{method} {path.partition('?')[0]}"
         with _translated(what, limit):
             response = self._send(method, path, limit, params, headers=headers)
-            if response.status_code < 300:
+            if response.status < 300:
                 if _packed(response):
                     raise BadAnswer("A proxy before the engine compresses its streams, which was not asked for.")
                 return ResponseStream(response)
             with response:
                 content = _read_all(response, self._deadline(limit), what)
-        raise refusal(response.status_code, message_of(content))
+        raise refusal(response.status, message_of(content))
 
     def close(self) -> None:
         """Closes idle connections."""
@@ -123,19 +124,25 @@ class HttpSession:
         params: Mapping[str, str] | None,
         body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
-    ) -> requests.Response:
-        sent: dict[str, str | bytes] = {**self._headers, **(headers or {})}
+    ) -> BaseHTTPResponse:
+        from urllib3 import Timeout
+
+        sent: dict[str, Any] = {
+            name.title(): text.encode() for name, text in {**self._headers, **(headers or {})}.items()
+        }
         if body is not None:
             sent.setdefault("Content-Type", "application/json")
-        return self._http.request(
+        if params:
+            path += ("&" if "?" in path else "?") + urlencode(params)
+        return self._http.urlopen(
             method,
-            f"{self._base}{path}",
-            params=params,
-            data=body,
-            headers=sent,
-            timeout=(min(limit, _CONNECT_LIMIT), limit),
-            stream=True,
-            allow_redirects=False,
+            f"{self._prefix}{path}",
+            body,
+            sent,
+            retries=False,
+            redirect=False,
+            timeout=Timeout(connect=min(limit, _CONNECT_LIMIT), read=limit),
+            preload_content=False,
         )
 
 
@@ -167,9 +174,9 @@ class PatientSocket(socket.socket):
             self.settimeout(limit)
 
 
-def _read_all(response: requests.Response, deadline: Deadline, what: str) -> bytes:
+def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> bytes:
     """Reads the body with one deadline for all of it, not counting the time in which it arrives: the read limit of
-    requests starts anew with every byte."""
+    the socket starts anew with every byte."""
     parts: list[bytes] = []
     connection, packed = _socket_of(response), _packed(response)
     while True:
@@ -178,20 +185,20 @@ def _read_all(response: requests.Response, deadline: Deadline, what: str) -> byt
             raise TimedOut(f"The engine's answer to {what} took too long.")
         if connection is not None:
             connection.settimeout(left)
-        data = response.raw.read1(_CHUNK, decode_content=packed)
+        data = response.read1(_CHUNK, decode_content=packed)
         if not data:
             return b"".join(parts)
         parts.append(data)
 
 
-def _packed(response: requests.Response) -> bool:
+def _packed(response: BaseHTTPResponse) -> bool:
     """Tells whether a proxy has compressed the answer, unasked."""
     return response.headers.get("Content-Encoding", "identity").lower() != "identity"
 
 
-def _socket_of(response: requests.Response) -> socket.socket | None:
+def _socket_of(response: BaseHTTPResponse) -> socket.socket | None:
     """Returns the socket under an answer that has not been read to its end, else ``None``."""
-    reader = getattr(getattr(response.raw, "_fp", None), "fp", None)
+    reader = getattr(getattr(response, "_fp", None), "fp", None)
     found = getattr(getattr(reader, "raw", None), "_sock", None)
     return found if isinstance(found, socket.socket) else None
 
@@ -199,9 +206,9 @@ def _socket_of(response: requests.Response) -> socket.socket | None:
 class ResponseStream:
     """Raw bytes of an endless answer, which another thread can end."""
 
-    def __init__(self, response: requests.Response) -> None:
+    def __init__(self, response: BaseHTTPResponse) -> None:
         self._response = response
-        parsed: Any = response.raw._fp
+        parsed: Any = response._fp  # type: ignore[attr-defined]
         # Below http.client, which would return one chunk (one log line) per call.
         self._reader: Any = parsed.fp
         self._socket = _socket_of(response)
@@ -270,18 +277,13 @@ def _translated(what: str, limit: float) -> Iterator[None]:
 
 
 def translate(error: Exception, what: str, limit: float) -> BackendError:
-    """Translates an error of requests, urllib3 or the socket."""
-    import requests
+    """Translates an error of urllib3 or the socket."""
     import urllib3
 
-    timeouts = (requests.Timeout, urllib3.exceptions.TimeoutError, TimeoutError)
+    timeouts = (urllib3.exceptions.TimeoutError, TimeoutError)
     chain = _chain(error)
     if any(isinstance(link, timeouts) for link in chain):
-        return TimedOut(
-            f"The engine did not answer {what} within {limit:.3g} s.",
-            hint="It may be overloaded or hang: see its log.",
-            original=str(error),
-        )
+        return too_late(what, limit, error)
     for link in chain:
         if isinstance(link, FileNotFoundError):
             return Unreachable("The engine's socket is gone.", original=str(error))

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from backends.contexts import DEFAULT_SOCKET
 from backends.errors import BackendError, PermissionRefused, Unreachable
-from backends.ssh.channels import ChannelSession, open_unix
+from backends.ssh.direct import Direct
 from backends.ssh.pool import SshLink
 from backends.ssh.report import LoginStep
 from backends.ssh.shell import Collector, ask, run
@@ -65,6 +65,8 @@ class WayFinder:
         self._given, self._chosen = bool(socket), chosen and not socket
         self._began = 0.0
         self.steps: list[LoginStep] = []
+        self.direct: Direct | None = None
+        """Connections to the socket that was found; the caller closes them."""
 
     async def find(self) -> Way:
         """Returns the first way that works. Raises ``PermissionRefused`` or ``Unreachable`` with the error of the
@@ -97,12 +99,13 @@ class WayFinder:
     async def _opens(self, path: str) -> bool:
         import asyncssh
 
+        direct = Direct(self._link, path)
         try:
-            channel = await open_unix(self._link, ChannelSession(), path)
+            await direct.probe()
         except asyncssh.ChannelOpenError:
             self._noted("forward", False, f"the server does not open {path}; it gives no reason")
             return False
-        channel.close()
+        self.direct = direct
         self._noted("forward", True, path)
         return True
 

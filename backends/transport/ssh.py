@@ -21,6 +21,7 @@ from backends.errors import (
     Unreachable,
 )
 from backends.ssh.channels import open_session, open_unix
+from backends.ssh.direct import Direct
 from backends.ssh.pool import Pool, SshLink
 from backends.ssh.relay import Client, Relay
 from backends.ssh.report import LinkPhase, Reach
@@ -60,6 +61,8 @@ class SshTransport:
         self._relay: Relay | None = None
         self._opening = asyncio.Lock()
         self._was_up = False
+        self.direct: Direct | None = None
+        """Way past the relay for reads, where the socket is forwarded."""
         self.reach = Reach()
         self.told: Callable[[], None] = lambda: None
         """Called after each change of ``reach``."""
@@ -96,8 +99,7 @@ class SshTransport:
         if self._relay is not None:
             await self._relay.close()
             self._relay = None
-        self._link = None
-        await self._stack.aclose()
+        await self._let_go()
         if self._directory is not None:
             self._directory.remove()
             self._directory = None
@@ -134,6 +136,7 @@ class SshTransport:
         finder = WayFinder(link, socket=self._resolution.socket, sudo=self.sudo, chosen=self._resolution.chosen)
         try:
             self._way = await finder.find()
+            self._read_by(finder.direct)
         finally:
             self._note(link=link.report, steps=(*link.report.steps, *finder.steps))
         self._note(how=self._way.how, note=self._way.note, problem=None)
@@ -145,7 +148,13 @@ class SshTransport:
             await self._relay.listen(self._directory.socket("engine.sock"))
         return self._directory.socket("engine.sock")
 
+    def _read_by(self, direct: Direct | None) -> None:
+        if self.direct is not None:
+            self.direct.close()
+        self.direct = direct
+
     async def _let_go(self) -> None:
+        self._read_by(None)
         self._link = None
         await self._stack.aclose()
 

@@ -1,0 +1,226 @@
+"""Reads of an engine straight on the channels to its forwarded socket.
+
+Through the relay each takes a thread, a local connection and the SDK: with hundreds of nodes that costs more than SSH
+itself. Writes, logs and commands go that way, and all requests where a command speaks for the engine.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+import zlib
+from collections.abc import AsyncIterator, Callable
+from typing import TYPE_CHECKING
+
+from backends.engine.answers import Answer, head_of, message_of, refusal, too_late
+from backends.engine.chunks import Chunked
+from backends.engine.counter import Counter
+from backends.engine.limits import Deadline
+from backends.errors import BadAnswer, Disconnected
+from backends.ssh.channels import ChannelSession, open_unix
+from backends.ssh.pool import SshLink
+
+if TYPE_CHECKING:
+    from asyncssh import SSHUNIXChannel
+
+#: Maximum of requests that one engine is asked at once.
+_AT_ONCE = 4
+_LONGEST_HEAD = 64 * 1024
+_PIECE = 1024 * 1024
+_BLANK_LINE = b"\r\n\r\n"
+
+
+class _Connection(ChannelSession):
+    """HTTP connection on a channel. Its methods raise ``OSError`` where it ends early, ``ValueError`` where the answer
+    is no HTTP."""
+
+    def __init__(self) -> None:
+        self._channel: SSHUNIXChannel[bytes] | None = None
+        self._reader = asyncio.StreamReader()
+        self._rest = b""
+        self.ended = self.busy = False
+
+    def connection_made(self, chan: SSHUNIXChannel[bytes]) -> None:
+        self._channel = chan
+
+    def data_received(self, data: bytes, datatype: int | None) -> None:
+        if self.busy and not self.ended:
+            self._reader.feed_data(data)
+        else:
+            self.close()  # it would be taken for the next answer
+
+    def eof_received(self) -> bool:
+        self.close()
+        return True
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._channel = None
+        self.close()
+
+    def close(self) -> None:
+        self.ended = True
+        self._reader.feed_eof()
+        if self._channel is not None:
+            self._channel.close()
+
+    async def ask(self, request: bytes, counter: Counter) -> tuple[int, dict[str, str]]:
+        """Sends a request; returns status and headers of its answer."""
+        if self._channel is None:
+            raise ConnectionError("closed before the request")
+        self.busy, data = True, b""
+        self._channel.write(request)
+        while _BLANK_LINE not in data:
+            if len(data) > _LONGEST_HEAD or not (more := await self._read(counter)):
+                raise ConnectionError("no complete header")
+            data += more
+        head, _, self._rest = data.partition(_BLANK_LINE)
+        return head_of(head)
+
+    async def body(self, headers: dict[str, str], take: Callable[[bytes], object], counter: Counter | None) -> None:
+        """Reads the body to its end. The connection stays ``busy`` unless it can take another request."""
+        chunks = Chunked() if headers.get("transfer-encoding", "").lower() == "chunked" else None
+        left = int(headers["content-length"]) if chunks is None and "content-length" in headers else None
+        data, self._rest = self._rest, b""
+        while True:
+            take(chunks.feed(data) if chunks else data[:left])
+            if left is not None:
+                left -= len(data)
+            if chunks.ended if chunks else left is not None and left <= 0:
+                exact = data.endswith(_BLANK_LINE) if chunks else left == 0
+                self.busy = not exact or headers.get("connection", "").lower() == "close"
+                return
+            if not (data := await self._read(counter)):
+                if chunks or left:
+                    raise ConnectionError("no complete body")
+                return
+
+    async def whole(self, status: int, headers: dict[str, str], counter: Counter) -> Answer:
+        """Reads the rest of an answer. Raises the engine's refusal."""
+        parts: list[bytes] = []
+        if status not in (204, 304):
+            await self.body(headers, parts.append, counter)
+        body = b"".join(parts)
+        if _packed(headers):
+            body = zlib.decompress(body, zlib.MAX_WBITS | 32)  # gzip or deflate
+        if status >= 300:
+            raise refusal(status, message_of(body))
+        return Answer(status, body, headers.get("content-type", ""), headers.get("date", ""))
+
+    async def _read(self, counter: Counter | None) -> bytes:
+        began = time.monotonic()
+        data = await self._reader.read(_PIECE)
+        if counter is not None:
+            counter.arrived(began, len(data))
+        return data
+
+
+class Direct:
+    """Connections to one socket of a machine, kept between requests."""
+
+    def __init__(self, link: SshLink, path: str) -> None:
+        self._link, self._path = link, path
+        self._idle: list[_Connection] = []
+        self._gate = asyncio.Semaphore(_AT_ONCE)
+        self._closed = False
+
+    async def probe(self) -> None:
+        """Opens a connection, which the first request takes. Raises as ``open_unix`` does."""
+        self._keep(await self._open())
+
+    async def get(self, request: bytes, what: str, limit: float, counter: Counter) -> Answer:
+        """Sends a request and reads its whole answer within ``limit`` seconds. Raises ``BackendError``."""
+        async with _limited(what, limit, counter), self._gate:
+            connection = await self._take()
+            try:
+                return await connection.whole(*await connection.ask(request, counter), counter)
+            finally:
+                self._keep(connection)
+
+    async def follow(
+        self, request: bytes, what: str, limit: float, counter: Counter, take: Callable[[bytes], object]
+    ) -> asyncio.Task[None]:
+        """Opens an endless answer, whose header must arrive within ``limit`` seconds; returns the task that gives its
+        pieces to ``take``. Raises ``BackendError``."""
+        async with _limited(what, limit, counter):
+            connection = await self._take()
+            try:
+                status, headers = await connection.ask(request, counter)
+                if status >= 300:
+                    await connection.whole(status, headers, counter)
+                if _packed(headers):
+                    raise BadAnswer("A proxy before the engine compresses its streams, which was not asked for.")
+            except BaseException:
+                connection.close()
+                raise
+        reading = asyncio.create_task(connection.body(headers, take, None), name=what)
+        reading.add_done_callback(lambda _: connection.close())
+        return reading
+
+    def close(self) -> None:
+        """Closes idle connections, and the others after their answers."""
+        self._closed = True
+        while self._idle:
+            self._idle.pop().close()
+
+    async def _take(self) -> _Connection:
+        while self._idle:
+            if not (connection := self._idle.pop()).ended:
+                return connection
+        if self._closed or not self._link.standing:
+            raise ConnectionError("no SSH connection")  # the transport brings it back, and has the reason
+        opening = asyncio.create_task(self._open())
+        try:
+            return await asyncio.shield(opening)
+        except asyncio.CancelledError:
+            opening.add_done_callback(_abandon)
+            raise
+
+    async def _open(self) -> _Connection:
+        connection = _Connection()
+        await open_unix(self._link, connection, self._path)
+        return connection
+
+    def _keep(self, connection: _Connection) -> None:
+        if connection.busy or self._closed:
+            connection.close()
+        else:
+            self._idle.append(connection)
+
+
+def _abandon(opening: asyncio.Task[_Connection]) -> None:
+    """Closes a channel that nobody waits for any more; cancelled halfway, it would stay open for ever."""
+    if not opening.cancelled() and opening.exception() is None:
+        opening.result().close()
+
+
+def _packed(headers: dict[str, str]) -> bool:
+    """Tells whether a proxy has compressed the answer, unasked."""
+    return headers.get("content-encoding", "identity").lower() != "identity"
+
+
+@contextlib.asynccontextmanager
+async def _limited(what: str, limit: float, counter: Counter) -> AsyncIterator[None]:
+    """Limits the time, not counting that in which answers arrive, and puts errors into words."""
+    import asyncssh
+
+    loop, deadline = asyncio.get_running_loop(), Deadline(limit, lambda: counter.arriving)
+    timer: asyncio.TimerHandle
+
+    def look() -> None:
+        nonlocal timer
+        if (left := deadline.left) > 0:
+            timer = loop.call_later(left, look)
+        else:
+            clock.reschedule(0)
+
+    timer = loop.call_later(limit, look)
+    try:
+        async with asyncio.timeout(None) as clock:
+            yield
+    except TimeoutError as error:
+        raise too_late(what, limit, error) from error
+    except (OSError, ValueError, zlib.error, asyncssh.ChannelOpenError) as error:
+        raise Disconnected(f"The connection to the engine ended during {what}.", original=str(error)) from error
+    finally:
+        timer.cancel()

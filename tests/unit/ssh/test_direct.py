@@ -1,0 +1,123 @@
+"""Reads of an engine straight on the channels of its SSH connection."""
+
+from __future__ import annotations
+
+import asyncio
+import gzip
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from backends.engine.client import SdkEngine
+from backends.engine.counter import Counter
+from backends.engine.threads import CREW
+from backends.errors import Disconnected, NotFound, TimedOut
+from backends.model import Key, Kind
+from tests.unit.engine.engine_double import EngineDouble, Exchange, engine_double
+from tests.unit.ssh.ssh_double import Rules, ssh_host
+from tests.unit.ssh.test_transport import SOCKET, transported
+
+Pair = tuple[EngineDouble, SdkEngine]
+BOX, ROUTE = Key(Kind.CONTAINER, "c1"), "GET /containers/c1/json"
+OK = b"HTTP/1.1 200 OK\r\n"
+CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
+
+
+@pytest.fixture
+async def pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Pair]:
+    """An engine behind SSH, for which no thread can be had."""
+    monkeypatch.setattr(CREW, "run", None)
+    async with engine_double() as double, ssh_host(Rules(open_door=True, sockets={SOCKET: double.socket_path})) as host:
+        host.known(tmp_path)
+        async with transported(host.target(tmp_path)) as transport:
+            engine = SdkEngine(transport)
+            await engine.connect()
+            yield double, engine
+            await engine.aclose()
+
+
+def answers(double: EngineDouble, data: bytes, *, drop: bool = False, route: str = ROUTE) -> None:
+    async def answer(exchange: Exchange) -> None:
+        await exchange.send(data)
+        if drop:
+            await exchange.drop()
+
+    double.on(route, answer)
+
+
+async def test_one_channel_serves_the_probe_and_all_reads_in_turn(pair: Pair) -> None:
+    double, engine = pair
+    with pytest.raises(NotFound):
+        await engine.inspect(BOX)
+    answers(double, CHUNKED + b"2\r\n[1\r\n1\r\n]\r\n0\r\n\r\n")
+    assert await engine.inspect(BOX) == [1]
+    await engine.info()
+    assert (double.connections, engine.budget.requests) == (1, 4)
+
+
+async def test_no_part_of_an_unusual_answer_is_taken_for_the_next(pair: Pair) -> None:
+    double, engine = pair
+    for data, drop in (
+        (OK + b"Content-Length: 3\r\n\r\n[1]and more", False),
+        (OK + b"Content-Length: 3\r\nConnection: close\r\n\r\n[1]", True),
+        (OK + b"Content-Encoding: gzip\r\n\r\n" + gzip.compress(b"[1]"), True),
+        (OK + b"\r\n[1]", True),
+    ):
+        answers(double, data, drop=drop)
+        assert await engine.inspect(BOX) == [1]
+    assert double.connections == 4
+
+
+async def test_half_an_answer_is_a_loss(pair: Pair) -> None:
+    double, engine = pair
+    for data in (b"", OK, b"no HTTP\r\n\r\n", OK + b"Content-Length: 9\r\n\r\n[1]", CHUNKED + b"3\r\n[1]\r\n"):
+        answers(double, data, drop=True)
+        with pytest.raises(Disconnected):
+            await engine.inspect(BOX)
+
+
+async def test_silence_counts_towards_the_limit_and_slowness_does_not(pair: Pair) -> None:
+    class Slow(Counter):
+        @property
+        def arriving(self) -> float:
+            return time.monotonic() * 2
+
+    async def late(exchange: Exchange) -> None:
+        await asyncio.sleep(0.03)
+        await exchange.reply(b"late")
+
+    double, engine = pair
+    double.on("GET /never", Exchange.hang)
+    double.on("GET /late", late)
+    assert engine._direct is not None
+    with pytest.raises(TimedOut):
+        await engine._direct.get(engine._get("/never"), "it", 0.01, Counter())
+    assert (await engine._direct.get(engine._get("/late"), "it", 0.01, Slow())).body == b"late"
+
+
+async def test_events_come_and_their_end_is_a_loss(pair: Pair) -> None:
+    double, engine = pair
+    line = b'{"Type":"container","Action":"start","Actor":{"ID":"c1"},"time":1,"timeNano":1000000000}\n'
+    answers(double, CHUNKED + b"%x\r\n%s\r\n0\r\n\r\n" % (len(line), line), route="GET /events")
+    async with engine.events(since=1.0) as batches:
+        assert [event.action for event in await anext(batches)] == ["start"]
+        with pytest.raises(Disconnected):
+            await anext(batches)
+    assert double.requests[-1].endswith("/events?since=1.000000000")
+
+
+async def test_events_that_are_left_close_their_channel(pair: Pair) -> None:
+    closed = asyncio.Event()
+
+    async def quiet(exchange: Exchange) -> None:
+        await exchange.begin_chunks()
+        await exchange.hang()
+        closed.set()
+
+    double, engine = pair
+    double.on("GET /events", quiet)
+    async with engine.events():
+        pass
+    await asyncio.wait_for(closed.wait(), 60)
