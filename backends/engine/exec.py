@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Protocol
@@ -15,7 +16,7 @@ from typing import Protocol
 import msgspec
 
 from backends.api import ExecRequest, Json
-from backends.engine.answers import message_of, refusal
+from backends.engine.answers import head_of, message_of, refusal
 from backends.engine.chunks import STDOUT, Chunked, Frames
 from backends.engine.front import Front
 from backends.engine.paths import segment
@@ -37,7 +38,7 @@ async def hijack(
             try:
                 writer.write(front.request("POST", path, headers, body))
                 await writer.drain()
-                status, headers = _parse_head(await reader.readuntil(b"\r\n\r\n"))
+                status, headers = head_of(await reader.readuntil(b"\r\n\r\n"))
                 if status in (101, 200):
                     return reader, writer
                 text = await _error_body(reader, headers)
@@ -50,18 +51,6 @@ async def hijack(
     except (OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError) as error:
         raise Disconnected("The engine closed the connection instead of starting the command.") from error
     raise refusal(status, message_of(text))
-
-
-def _parse_head(head: bytes) -> tuple[int, dict[str, str]]:
-    lines = head.decode("latin-1").split("\r\n")
-    version, _, rest = lines[0].partition(" ")
-    if not version.startswith("HTTP/1."):
-        raise ValueError("no HTTP answer")
-    headers = {}
-    for line in lines[1:]:
-        name, _, value = line.partition(":")
-        headers[name.strip().lower()] = value.strip()
-    return int(rest.split(" ", 1)[0]), headers
 
 
 async def _error_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> bytes:
@@ -78,11 +67,16 @@ async def _error_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> 
 
 #: Shells in the order in which they are tried.
 SHELLS = ("bash", "ash", "sh")
+#: Script for ``sh`` that names the first of them in a line, and becomes it.
+_BECOME = f"for _shell in {' '.join(SHELLS)}; do command -v $_shell && exec $_shell; done"
+#: Variables that any ``sh`` passes on as they are: dash drops names like ``node.role``, bash its prompts.
+_PASSED_ON = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.ASCII)
 #: Detach sequence that nobody types (NUL). The engine holds back the first key of the sequence until the next one
 #: comes; its default begins with ctrl-p, the shell's key for the last command.
 _DETACH_KEYS = "ctrl-@,ctrl-],ctrl-@,ctrl-]"
 _START_LIMIT = 15.0
 _PROBE_LIMIT = 10.0
+_SILENT = "The container did not answer while a shell was looked for."
 #: Seconds after the end of its output in which a command normally ends too: its pipes are open as long as it runs.
 _LATE = 5.0
 #: Seconds between attempts to size the terminal of a command that is just starting.
@@ -150,6 +144,18 @@ class HijackedExec:
 
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
         self._listeners.append(listener)
+
+    async def became_shell(self) -> bool:
+        """Reads the line of ``_BECOME``; returns whether it names a shell, which is the command from now on."""
+        try:
+            async with asyncio.timeout(_PROBE_LIMIT):
+                line = await self._reader.readline()
+        except TimeoutError as error:
+            raise TimedOut(_SILENT) from error
+        except (OSError, ValueError):
+            return False
+        self._command = (line.decode("utf-8", "replace").strip().rpartition("/")[2],)
+        return self._command[0] in SHELLS
 
     async def read(self) -> bytes:
         """Returns the next bytes of output; ``b""`` at the end. Raises ``BadAnswer`` for a garbled stream."""
@@ -300,8 +306,34 @@ async def attach(engine: Caller, container_id: str) -> AttachedContainer:
 async def start(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec:
     """Starts the command of ``request``, or the first shell that exists. Raises ``NoShell``, ``NotFound``, ``Conflict``
     (the container does not run) and other errors of the engine."""
-    command = request.command or (await find_shell(engine, container_id, user=request.user),)
-    return await _start(engine, container_id, request, command)
+    session = await _shell_at_once(engine, container_id, request) if request.tty and not request.command else None
+    if session is None:
+        command = request.command or (await find_shell(engine, container_id, user=request.user),)
+        session = await _start(engine, container_id, request, command)
+    if request.tty and not _has_console_size(engine.api_version):
+        await session.resize(*request.size)
+    return session
+
+
+async def _shell_at_once(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
+    """Finds and starts the shell with one command, since each takes the engine as long as a whole ``docker exec``.
+    Returns ``None`` where ``sh`` cannot do that, or would change the environment on the way."""
+    try:
+        found = await engine.call("GET", f"/containers/{segment(container_id)}/json")
+        config = found.get("Config") if isinstance(found, dict) else None
+        env = config.get("Env") or [] if isinstance(config, dict) else None
+        if not isinstance(env, list) or not all(_PASSED_ON.match(str(one)) for one in (*env, *request.env)):
+            return None
+        session = await _start(engine, container_id, request, ("sh", "-c", _BECOME))
+    except ApiError:
+        return None  # the search tells a missing shell from other reasons
+    became = False
+    try:
+        became = await session.became_shell()
+    finally:
+        if not became:
+            await session.close()
+    return session if became else None
 
 
 async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> str:
@@ -338,7 +370,7 @@ async def _probe(engine: Caller, container_id: str, command: tuple[str, ...], us
             finally:
                 await session.close()
     except TimeoutError as error:
-        raise TimedOut("The container did not answer while a shell was looked for.") from error
+        raise TimedOut(_SILENT) from error
     except ApiError as error:
         if "executable file not found" in error.original or "no such file or directory" in error.original:
             return 127, ""
@@ -373,10 +405,7 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
         raise Disconnected("The engine made no exec instance.", original=str(made)[:400])
     path = f"/v{engine.api_version}/exec/{segment(exec_id)}/start"
     reader, writer = await hijack(engine.socket_path, engine.front, path, msgspec.json.encode(start_spec), _START_LIMIT)
-    session = HijackedExec(engine, exec_id, command, request.tty, reader, writer)
-    if sized and not _has_console_size(engine.api_version):
-        await session.resize(columns, rows)
-    return session
+    return HijackedExec(engine, exec_id, command, request.tty, reader, writer)
 
 
 def _has_console_size(version: str) -> bool:

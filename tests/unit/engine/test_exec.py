@@ -215,6 +215,29 @@ async def test_the_shell_that_sh_knows_of(shell: str) -> None:
         await session.close()
 
 
+@pytest.mark.parametrize(("variable", "commands"), [("PATH=/bin", 1), ("node.role=data", 2), ("PS1=>", 2)])
+async def test_sh_becomes_the_shell_unless_it_would_drop_a_variable(variable: str, commands: int) -> None:
+    async def sh(exchange: Exchange) -> int:
+        await exchange.send(UPGRADED + (b"/bin/bash\r\n$ " if made.specs[0]["Tty"] else frame(1, b"/bin/bash\n")))
+        return 0
+
+    async def bash(exchange: Exchange) -> int:
+        await exchange.send(UPGRADED + b"$ ")
+        return 0
+
+    async with container(sh=sh, bash=bash) as (made, engine):
+        made.double.replies("GET /containers/c1/json", {"Config": {"Env": [variable]}})
+        session = await engine.exec("c1", ExecRequest())
+        assert (session.command, await output(session), len(made.specs)) == (("bash",), b"$ ", commands)
+
+
+async def test_the_complaint_about_a_missing_sh_is_no_shell() -> None:
+    async with container() as (made, engine):
+        made.double.replies("GET /containers/c1/json", {"Config": {"Env": None}})
+        with pytest.raises(NoShell):
+            await engine.exec("c1", ExecRequest())
+
+
 async def test_bash_without_sh_is_found() -> None:
     async def bash(exchange: Exchange) -> int:
         await exchange.send(UPGRADED)
