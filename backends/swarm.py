@@ -210,16 +210,19 @@ class SwarmCluster(EngineCluster):
             return
         if self._meeting:
             return  # each node added is reported, which leads here again
+        # The engine we were started on is not connected a second time, even if another one answers there now.
+        others = snapshot.nodes.keys() - {snapshot.node_id}
+        if others == self._known:
+            return
         if self._all:
             self._meeting = True
             try:
                 for node in snapshot.nodes.values():
-                    if node.id != snapshot.node_id and node.id not in self._known:
+                    if node.id in others and node.id not in self._known:
                         self._connect(node)
             finally:
                 self._meeting = False
-        # The engine we were started on is not connected a second time, even if another one answers there now.
-        for gone in self._known - (snapshot.nodes.keys() - {snapshot.node_id}):
+        for gone in self._known - others:
             self._known.discard(gone)
             self._machines.forget(gone)
             task = asyncio.get_running_loop().create_task(self.remove(gone), name=f"leave {gone[:12]}")
