@@ -4,7 +4,8 @@ seldom."""
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
+from itertools import chain, filterfalse, islice
 from typing import Any
 
 from backends.api import Engine
@@ -18,16 +19,26 @@ from backends.watcher.reports import Counters, LoadReport, NodeCounters
 _PRICE, _SHARE = 0.01, 0.02
 #: Requests at once: an engine before 23.0 takes a second for each.
 _AT_ONCE = 8
+#: Containers of a node up to which each round reads all. Of more, it reads those on screen and ``_TURN`` others.
+ALL, _TURN = 200, 10
+#: Seconds between the first two readings of a container: only two tell how much is used.
+_SECOND = 2.0
 
 
 async def reports(
-    engine: Engine, containers: Callable[[], Sequence[Container]], every: Callable[[], float], memory: int
+    engine: Engine,
+    containers: Callable[[], Sequence[Container]],
+    every: Callable[[], float],
+    memory: int,
+    shown: Callable[[], Collection[str] | None],
 ) -> AsyncIterator[LoadReport]:
-    """Reads all running containers again and again, at the pace that ``_SHARE`` allows. ``memory`` is the machine's,
-    which the engine gives as the limit of those that have none. Raises ``BackendError`` once the engine is gone."""
+    """Reads the running containers again and again, at the pace that ``_SHARE`` allows. ``memory`` is the machine's,
+    which the engine gives as the limit of those that have none. ``shown`` names those on screen; ``None`` where
+    somebody waits for all. Raises ``BackendError`` once the engine is gone."""
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_AT_ONCE)
-    known: set[str] | None = None
+    known: dict[str, None] = {}  # what was asked for, the longest ago first
+    owed = 0.0  # time until which the budget is spent
 
     async def one(id: str) -> Counters | BackendError:
         async with gate:
@@ -37,20 +48,43 @@ async def reports(
             except (ApiError, TimedOut) as error:
                 return error  # it has just ended, or hangs; an engine that is gone ends it all
 
-    while True:
+    async def read(names: Sequence[str], running: Mapping[str, str], pause: float) -> LoadReport:
         began = loop.time()
-        ids = [box.id for box in containers()]
-        answers = await asyncio.gather(*map(one, ids))
-        changed = {id[:ID_LENGTH]: one for id, one in zip(ids, answers, strict=True) if isinstance(one, Counters)}
+        answers = await asyncio.gather(*[one(running[name]) for name in names])
+        changed = {name: one for name, one in zip(names, answers, strict=True) if isinstance(one, Counters)}
         failed = [one for one in answers if isinstance(one, BackendError) and not isinstance(one, NotFound)]
         if failed and not changed:
             raise failed[-1]
-        pause = max(every(), len(ids) * _PRICE / _SHARE)
-        end = began + (pause if known is not None else 2.0)  # only two rounds tell how much is used
-        gone = tuple((known or set()) - changed.keys())
-        known = set(changed)
-        yield LoadReport(began, pause, 100 * len(ids) * _PRICE / pause, NodeCounters(0.0, 0, 0, 0), changed, gone)
-        await asyncio.sleep(max(0.0, end - loop.time()))
+        gone = [name for name in known if name not in running] + [name for name in names if name not in changed]
+        for name in (*gone, *names):
+            known.pop(name, None)
+        known.update(dict.fromkeys(names))
+        cost = 100 * len(names) * _PRICE / pause
+        return LoadReport(began, pause, cost, NodeCounters(0.0, 0, 0, 0), changed, tuple(gone))
+
+    while True:
+        began, seen = loop.time(), shown()
+        running = {box.id[:ID_LENGTH]: box.id for box in containers()}
+        names = list(running)
+        if seen is not None and len(names) > ALL:
+            turns = chain(filterfalse(known.__contains__, running), filter(running.__contains__, known))
+            names = [name for name in seen if name in running][:ALL]
+            names += islice(filterfalse(seen.__contains__, turns), _TURN)
+        parted, first = len(names) < len(running), not known
+        new = [name for name in names if name not in known] if parted or first else []
+        pause = max(every(), (len(names) + parted * len(new)) * _PRICE / _SHARE)
+        owed = max(owed, began) + pause
+        yield await read(names, running, pause)
+        if new or first:
+            await asyncio.sleep(max(0.0, began + _SECOND - loop.time()))
+            yield await read(new, running, pause)
+        while (left := owed - loop.time()) > 0:
+            await asyncio.sleep(min(left, _SECOND) if parted else left)
+            # Who scrolls does not wait for the round, as long as the budget is not overdrawn by more than a burst.
+            now = shown()
+            unread = now is None or any(name in running and name not in known for name in now)
+            if parted and unread and owed - loop.time() < ALL * _PRICE / _SHARE:
+                break
 
 
 def counters(answer: Any, machine: int) -> Counters:

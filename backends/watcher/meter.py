@@ -23,6 +23,8 @@ class Meter:
         self._at = self._busy = self._cost = 0.0
         self._last = _pack({})
         self._loads = PackedLoads({})
+        self._read: dict[str, float] = {}
+        """When docker was asked for each container. It is asked in turns: what a report lacks keeps its figures."""
 
     def take(self, report: LoadReport, now: float) -> NodeLoad | None:
         """Returns the load since the last report, ``None`` for the first one. ``now`` is in seconds since the epoch."""
@@ -33,13 +35,17 @@ class Meter:
         for id in report.gone:
             last.pop(id, None)
             loads.pop(id, None)
-        for id in last.keys() - report.changed.keys():
+            self._read.pop(id, None)
+        in_turns = self._by == "docker"
+        for id in () if in_turns else last.keys() - report.changed.keys():
             if id not in loads or loads[id].moves:
                 loads[id] = _load(last[id], last[id], seconds, loads.get(id))
         for id, counters in report.changed.items():
             before = last.get(id)
             if before is not None:
-                loads[id] = _load(before, counters, seconds, loads.get(id))
+                loads[id] = _load(before, counters, report.at - self._read.get(id, self._at), loads.get(id))
+        if in_turns:
+            self._read.update(dict.fromkeys(report.changed, report.at))
         if self._hidden:
             loads = {id: replace(one, received=-1.0, sent=-1.0) for id, one in loads.items()}
         self._last = _pack(last | report.changed)

@@ -76,6 +76,8 @@ class Watchers:
         self._loop = asyncio.get_running_loop()
         self.history, self.traffic = LoadHistory(), TrafficBook(OutsideNames(name_of, self._named))
         self._wanted = Wanted()
+        self._shown: frozenset[str] | None = frozenset()
+        """Containers whose figures are on screen; ``None`` where those of all are waited for."""
         self._told = asyncio.Event()
         """Set, and replaced by a new one, when ``_wanted`` changes."""
         self._linked = asyncio.Event()
@@ -102,6 +104,7 @@ class Watchers:
             processes=interest.processes[:ID_LENGTH],
         )
         self.history.keep(interest.kept)
+        self._shown = interest.kept
         if wanted.traffic and not self._wanted.traffic:
             self.traffic.resume(time.time())
         if wanted != self._wanted:
@@ -259,6 +262,7 @@ class Watchers:
             ],
             lambda: self._wanted.load,
             info.memory if info is not None else 0,
+            lambda: self._shown,
         )
 
     def _info(self, node_id: str) -> EngineInfo | None:
