@@ -17,10 +17,15 @@ from backends.fake.rows import container_row, network_inspect, network_row, rows
 
 @route("GET", "/containers/json")
 def containers(api: Api, request: HttpRequest) -> HttpResponse:
-    given = request.filters()
+    given = dict(request.filters())
+    known = api.host.containers
+    # Hundreds of whole IDs are looked up: trying each on 10,000 containers would stall the events for a second.
+    if (ids := set(given.get("id", ()))) and ids <= known.keys():
+        known = {id: box for id, box in known.items() if id in ids}
+        del given["id"]
     fits = matcher(given, container_tests(api.world, api.host))
     everything = request.flag("all") or "status" in given
-    found = [c for c in api.host.containers.values() if (everything or c["State"]["Running"]) and fits(c)]
+    found = [c for c in known.values() if (everything or c["State"]["Running"]) and fits(c)]
     limit = request.query.get("limit", "")
     if limit.isdigit() and int(limit):
         found = found[: int(limit)]
