@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import Generic, Protocol, TypeVar
@@ -18,7 +19,6 @@ from backends.engine.threads import CREW, POLLER
 from backends.errors import BackendError, BadAnswer, Disconnected
 from backends.model import Event, EventSource
 from backends.wire import decode
-from backends.wire.common import StringPool
 
 _T = TypeVar("_T")
 #: Maximum of items in one batch: handling them blocks the loop, and every key.
@@ -77,8 +77,6 @@ class Channel(Generic[_T]):
         """
         while True:
             with self._lock:
-                self._woken = False
-                self._ready.clear()
                 if self._items:
                     if len(self._items) <= LARGEST:
                         items = list(self._items)
@@ -91,6 +89,9 @@ class Channel(Generic[_T]):
                     raise self._error
                 if self._ended:
                     return None
+                # Only who waits is woken.
+                self._woken = False
+                self._ready.clear()
             await self._ready.wait()
 
     def _wake(self) -> None:
@@ -100,10 +101,6 @@ class Channel(Generic[_T]):
             pass  # the loop has ended, and with it everyone who could be waiting
 
 
-#: Maximum of strings that events share: names, labels and IDs of some thousand objects.
-_SHARED = 20_000
-
-
 class EventParser:
     """Parser of one engine's events. A malformed line becomes a gap mark, since a replay would bring the same line
     again."""
@@ -111,7 +108,6 @@ class EventParser:
     def __init__(self, node_id: str, clock: Callable[[], float]) -> None:
         self._node_id, self._clock = node_id, clock
         self._lines = LineSplitter()
-        self._pool = StringPool(_SHARED)
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Event]:
         """Returns the events of all whole lines."""
@@ -119,7 +115,7 @@ class EventParser:
         if not whole:
             return []
         try:
-            return decode.events(whole, self._node_id, self._pool)
+            return decode.events(whole, self._node_id)
         except BadAnswer:
             return [event for line in whole.split(b"\n") if line.strip() for event in self._one(line)]
 
@@ -129,7 +125,7 @@ class EventParser:
 
     def _one(self, line: bytes) -> list[Event]:
         try:
-            return decode.events(line, self._node_id, self._pool)
+            return decode.events(line, self._node_id)
         except BadAnswer:
             now = self._clock()
             return [
@@ -169,10 +165,36 @@ _P = TypeVar("_P", covariant=True)
 _PARTING = 1.0
 #: Minimum seconds between two batches: a thousand pieces a second need not wake their reader a hundred times.
 GATHER = 0.03
+#: Seconds between two reads of events that never stop, once ``_EAGER`` seconds of such rests were skipped: an engine
+#: sends each by itself, and waking for it costs more than decoding it. Longer after ``_FLOOD`` bytes in one go.
+REST, FLOOD_REST, _EAGER, _FLOOD = 0.05, 0.2, 1.5, 20_000
+#: Bytes that may have filled a socket (on macOS), and the seconds in which the engine then sends what it held back.
+_FULL, _REFILL = 8_000, 0.004
+#: Bytes after which other streams get their turn.
+_TURN = 256_000
 #: Maximum of waiting events: at a thousand a second, 20 s without a reader.
 EVENT_CAPACITY = 20_000
 LOG_CAPACITY = 50_000
 STATS_CAPACITY = 60
+
+
+class Rest:
+    """Pace at which an event stream is read. It never rests while the engine may be waiting for room: an engine drops
+    the events of a reader that falls behind."""
+
+    def __init__(self) -> None:
+        self.until = 0.0
+        """Time before which the stream is not read again."""
+        self._owed, self._size = 0.0, 0
+
+    def after(self, size: int, now: float) -> None:
+        """Notes that ``size`` bytes were there, and have been read."""
+        self._size += size
+        if size >= _FULL:
+            self.until = now + _REFILL
+        else:
+            self.until = self._owed = max(self._owed, now - _EAGER) + (FLOOD_REST if self._size >= _FLOOD else REST)
+            self._size = 0
 
 
 class Parser(Protocol[_P]):
@@ -220,6 +242,7 @@ class Reader(Generic[_T]):
         self._left: int | None = None
         self._error: BaseException | None = None
         self._stopping = False
+        self._rest = Rest()
 
     async def open(self) -> None:
         """Starts the thread; returns once the engine has accepted. Raises its refusal."""
@@ -276,10 +299,20 @@ class Reader(Generic[_T]):
             return False
 
         def take() -> bool:
-            # A single read, since other streams wait for their turn.
-            data = response.receive()
-            return data is None or self._take(data)
+            size = 0
+            while size < _TURN:
+                data = response.receive()
+                if data is None:
+                    break
+                if not self._take(data):
+                    return False
+                size += len(data)
+            self._rest.after(size, time.monotonic())
+            return True
 
+        # The rests of all streams pass at the same time: together they hold up another one no longer than one does.
+        if not self._stopping and (rest := self._rest.until - time.monotonic()) > 0:
+            time.sleep(rest)
         going: list[bool] = []
         self._error = self._failure(lambda: going.append(take()))
         return self._error is None and going == [True]

@@ -11,6 +11,7 @@ from backends.model import Container, IpamConfig, Network, Node, Service, Task
 
 #: Drivers without an address plan of their own.
 _WITHOUT = frozenset({"host", "null", "none"})
+_SIZES = {str(bits): 1 << 32 - bits for bits in range(33)}
 
 
 class AddressUse(Struct, frozen=True):
@@ -58,6 +59,15 @@ def pool_size(configs: Iterable[IpamConfig]) -> int | None:
                 taken.add(address)
         total = (total or 0) + max(0, pool.num_addresses - sum(1 for a in taken if a in pool))
     return total
+
+
+def rough_size(network: Network) -> int:
+    """About ``pool_size``, without parsing addresses; 0 without an IPv4 subnet."""
+    size = 0
+    for config in network.ipam.configs:
+        if (whole := _SIZES.get((config.ip_range or config.subnet).partition("/")[2])) and ":" not in config.subnet:
+            size += max(1, whole - 3 - len(config.aux))
+    return size
 
 
 def address_use(

@@ -219,8 +219,11 @@ def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: floa
                 if told is None:
                     rung.append(alarm)
         current[id] = alarm
+    kept = {*current, *[alarm.id for alarm in past[-KEPT:]]}
     return replace(
         state,
+        failures={id: words for id, words in state.failures.items() if id in kept},
+        mutes={id: until for id, until in state.mutes.items() if until > now},
         current=current,
         past=tuple(past[-KEPT:]),
         rung=tuple(rung),

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Protocol
 
-import msgspec
+from msgspec.structs import replace
 
 from backends.model import Container, Event, EventSource
 from backends.state.wording import exit_text, image_change, short_image
@@ -25,6 +25,7 @@ class ContainerLookup(Protocol):
 _Said = tuple[str, str]
 """(severity, text)"""
 
+_ENGINE = EventSource.ENGINE
 _SIGNALS = {
     "1": "SIGHUP",
     "2": "SIGINT",
@@ -42,18 +43,14 @@ _DOUBTFUL = frozenset({"unknown", "disconnected"})
 _WORSE = ("", "ok", "chg", "warn", "err")
 
 
-def describe(event: Event, known: ContainerLookup) -> Event:
+def describe(event: Event, known: ContainerLookup, ahead: float = 0.0) -> Event:
     """Fills in ``severity`` and ``text``, judged by the state just before the event. Returns events that have a text
-    already (derived ones, marks) and everyday ones unchanged."""
-    if event.source is not EventSource.ENGINE or event.text:
-        return event
-    tell = _TELL.get(event.type)
-    if tell is None:
-        return event
-    level, text = tell(event, known)
+    already (derived ones, marks) and everyday ones unchanged, but for ``ahead``, the offset of their clock."""
+    tell = _TELL.get(event.type) if event.source is _ENGINE and not event.text else None
+    level, text = tell(event, known) if tell is not None else ("", "")
     if not level and not text:
-        return event
-    return msgspec.structs.replace(event, severity=level, text=text)
+        return replace(event, ahead=ahead) if ahead else event
+    return replace(event, severity=level, text=text, ahead=ahead or event.ahead)
 
 
 def base_action(event: Event) -> str:
@@ -65,6 +62,11 @@ def _container(event: Event, known: ContainerLookup) -> _Said:
     action, _, rest = event.action.partition(":")
     attributes = event.attributes
     match action:
+        case "exec_create" | "exec_start":
+            return "", rest.strip()
+        case "exec_die":
+            code = attributes.get("exitCode", "")
+            return "", f"exit {code}" if code else ""
         case "start" | "unpause" | "restart":
             return "ok", ""
         case "create":
@@ -90,11 +92,6 @@ def _container(event: Event, known: ContainerLookup) -> _Said:
         case "rename":
             old = attributes.get("oldName", "").removeprefix("/")
             return "", f"{old} → {event.name}" if old else ""
-        case "exec_create" | "exec_start":
-            return "", rest.strip()
-        case "exec_die":
-            code = attributes.get("exitCode", "")
-            return "", f"exit {code}" if code else ""
         case "exec_detach" | "attach" | "detach" | "top" | "export" | "copy" | "resize" | "stop" | "destroy":
             return "", ""
         case "archive-path" | "extract-to-dir":

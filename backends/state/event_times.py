@@ -17,10 +17,12 @@ def with_own_times(events: Sequence[Event]) -> list[Event]:
     """Puts replayed removals at the time at which they happened. ``events`` are one engine's, in the order of its
     stream."""
     found = list(events)
+    if "remove" not in [event.action for event in found]:
+        return found
     removals: list[tuple[int, float | None, float | None]] = []
     before: float | None = None
     for index, event in enumerate(found):
-        if event.source is not EventSource.ENGINE or event.scope != "swarm":
+        if event.scope != "swarm" or event.source is not EventSource.ENGINE:
             continue
         if base_action(event) == "remove":
             removals.append((index, before, None))

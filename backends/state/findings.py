@@ -13,7 +13,7 @@ from backends.state.health import container_health, network_health, node_health,
 from backends.state.judged import services_health
 from backends.state.placement import why_pending
 from backends.state.ports import PublishedAt
-from backends.state.relations import Relations, relations
+from backends.state.relations import FEW_NETWORKS, Relations, relations
 from backends.state.service_health import ServiceHealth
 from backends.state.severity import Severity
 from backends.state.wording import duration, listing, plural, short_image, size
@@ -24,6 +24,8 @@ DOCTOR = Key(Kind.SWARM, "doctor")
 _CA_SOON = 30 * 86400.0
 #: Seconds without any change of its tasks after which a service that lacks replicas does not count as starting.
 _STUCK = 120.0
+#: Estimated part of its addresses below which a network is not counted: far below what is reported.
+_ROOMY = 0.2
 
 
 class Finding(Struct, frozen=True):
@@ -59,7 +61,7 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     s = snapshot
     # Containers change with every event: findings that rest on other kinds are not computed again for that.
     slow = _SLOW.get(
-        (health, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed),
+        (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed),
         lambda: (
             *_of_swarm(snapshot, now),
             *_of_services(snapshot, health, now),
@@ -92,7 +94,9 @@ def _of_examined(trouble: Trouble) -> Finding:
 
 def _short_of_room(s: Snapshot) -> tuple[Finding, ...]:
     """What lacks memory, CPU or disk. The same object as long as nothing of it changed, although figures always do."""
-    found = tuple(_of_load(s))
+    found = _LOAD.get(
+        (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_of_load(s))
+    )
     _LAST[0] = _LAST[0] if _LAST[0] == found else found
     return _LAST[0]
 
@@ -187,11 +191,11 @@ def _of_swarm(s: Snapshot, now: float) -> Iterator[Finding]:
 
 
 def _of_services(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
-    for service in s.services.values():
-        h = health[service.id]
+    for id, h in health.items():
         stuck = h.word == "starting" and h.since is not None and now - h.since > _STUCK
         if not stuck and h.word not in ("failing", "pending", "degraded", "updating"):
             continue
+        service = s.services[id]
         sentence, error, suggestions, hint = h.reason, h.error, ["open"], ""
         if stuck:
             sentence, suggestions = f"{h.reason}; the others do not start", ["why", "open"]
@@ -272,8 +276,9 @@ def _moved(node: Node, index: Relations) -> str:
 
 def _of_networks(s: Snapshot) -> Iterator[Finding]:
     index = relations(s)
-    for network in s.networks.values():
-        if not network.is_swarm:
+    fullness = index.fullness if len(s.networks) > FEW_NETWORKS else {}
+    for id, network in s.networks.items():
+        if fullness.get(id, 1.0) < _ROOMY or not network.is_swarm:
             continue
         h = network_health(network, index.addresses(network))
         if h.word in ("filling", "failing"):
@@ -314,5 +319,6 @@ def _trouble(container: Container) -> tuple[str, ...]:
 _TROUBLE: Grouping[Container] = Grouping(_trouble, lambda c: (c.name, c.id))
 _SLOW: Memo[tuple[Finding, ...]] = Memo()
 _LAST: list[tuple[Finding, ...]] = [()]
+_LOAD: Memo[tuple[Finding, ...]] = Memo()
 _QUICK: Memo[tuple[Finding, ...]] = Memo()
 _SORTED: Memo[tuple[Finding, ...]] = Memo()

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from itertools import compress
 from operator import is_not
 from typing import Any, Generic, TypeVar
+from weakref import WeakSet
 
 V = TypeVar("V")
 R = TypeVar("R")
@@ -16,99 +16,93 @@ class Grouping(Generic[V]):
     """Index of a map's objects by one or more names that each has (its service, its node, …).
 
     A snapshot's maps are replaced, never changed, and unchanged objects keep their identity; so moving from one map to
-    the next costs one pass of identity tests, and work only for the objects that differ. Any map may follow any other:
-    the answer depends on the map given, never on those before.
+    the next costs work only for the objects that differ. The fold names them (``replaced``); else one pass of identity
+    tests finds them. Any map may follow any other: the answer depends on the map given, never on those before.
     """
 
-    def __init__(
-        self,
-        names: Callable[[V], Iterable[str]],
-        order: Callable[[V], Any],
-        same: Callable[[V, V], bool] = lambda old, new: False,
-    ) -> None:
-        """``names`` gives the groups of an object; ``order`` is the sort key within a group; ``same`` is a cheap test
-        that two versions of an object are in the same groups."""
+    def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
+        """``names`` gives the groups of an object; ``order`` is the sort key within a group."""
         self._names = names
         self._order = order
-        self._same = same
-        self._names_of: dict[str, tuple[str, ...]] = {}
         self._source: Mapping[str, V] = {}
         self._ids: dict[str, dict[str, None]] = {}
         self._resolved: dict[str, tuple[V, ...]] = {}
+        self._newest: Mapping[str, V] = self._source
+        self._written: set[str] = set()
+        """IDs by which ``_newest`` may differ from ``_source``."""
+        _ALL.add(self)
 
     def of(self, source: Mapping[str, V], name: str) -> tuple[V, ...]:
         """Returns the sorted members of one group; the same tuple again while none of them changed."""
-        self._advance(source)
+        if source is not self._source:
+            self._advance(source)
         known = self._resolved.get(name)
         if known is None:
-            ids = self._ids.get(name, {})
-            known = self._resolved[name] = tuple(sorted((source[i] for i in ids), key=self._order))
+            if name not in self._ids:
+                return ()
+            known = self._resolved[name] = tuple(sorted([source[i] for i in self._ids[name]], key=self._order))
         return known
 
-    def count(self, source: Mapping[str, V], name: str) -> int:
-        """Counts the members of a group; cheaper than ``of``."""
-        self._advance(source)
-        return len(self._ids.get(name, ()))
+    def ids(self, source: Mapping[str, V], name: str) -> Collection[str]:
+        """Returns the IDs of one group, valid until the next question; cheaper than ``of``."""
+        if source is not self._source:
+            self._advance(source)
+        return self._ids.get(name, ())
 
-    def names(self, source: Mapping[str, V]) -> tuple[str, ...]:
-        """Returns all groups that have members."""
+    def sizes(self, source: Mapping[str, V]) -> dict[str, int]:
+        """Counts the members of each group."""
         self._advance(source)
-        return tuple(self._ids)
+        return dict(zip(self._ids, map(len, self._ids.values()), strict=True))
 
     def _advance(self, source: Mapping[str, V]) -> None:
         old = self._source
         if source is old:
             return
-        before = old.get
-        changed = _differing(old, source)
-        added = sum(1 for key, _ in changed if key not in old)
-        gone = old.keys() - source.keys() if len(old) + added != len(source) else ()
-        if len(changed) * 2 > len(source):
+        written = self._written
+        if source is not self._newest and old:
+            written = old.keys() - source.keys()
+            written.update(compress(source, map(is_not, source.values(), map(old.get, source))))
+        if not old or len(written) * 2 > len(source):
             self._ids.clear()
             self._resolved.clear()
-            self._names_of.clear()
             for key, value in source.items():
-                self._join(key, value)
+                for name in self._names(value):
+                    self._ids.setdefault(name, {})[key] = None
         else:
-            for key in gone:
-                self._leave(key)
-            for key, value in changed:
-                was = before(key)
-                if was is None:
-                    self._join(key, value)
-                elif self._same(was, value):
-                    for name in self._names_of[key]:
-                        self._resolved.pop(name, None)
-                else:
-                    self._leave(key)
-                    self._join(key, value)
-        self._source = source
+            for key in written:
+                self._move(key, old.get(key), source.get(key))
+        self._source = self._newest = source
+        self._written = set()
 
-    def _join(self, key: str, value: V) -> None:
-        names = self._names_of[key] = tuple(map(sys.intern, self._names(value)))
-        for name in names:
+    def _move(self, key: str, old: V | None, new: V | None) -> None:
+        if old is new:
+            return
+        for name in self._names(old) if old is not None else ():
+            self._resolved.pop(name, None)
+            if name in self._ids:  # it may be named twice
+                self._ids[name].pop(key, None)
+                if not self._ids[name]:
+                    del self._ids[name]
+        for name in self._names(new) if new is not None else ():
+            self._resolved.pop(name, None)
             self._ids.setdefault(name, {})[key] = None
-            self._resolved.pop(name, None)
 
-    def _leave(self, key: str) -> None:
-        for name in self._names_of.pop(key):
-            self._resolved.pop(name, None)
-            members = self._ids[name]
-            members.pop(key, None)
-            if not members:
-                del self._ids[name]
+    def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
+        """See ``replaced``. An index that nobody asks any more lets go of its objects."""
+        if old is self._newest:
+            self._newest = new
+            self._written.update(ids)
+            if len(self._written) > len(new) + 64:
+                self._advance({})
 
 
-def _differing(old: Mapping[str, V], new: Mapping[str, V]) -> list[tuple[str, V]]:
-    """Returns the entries of ``new`` that are not identical in ``old``."""
-    if len(old) == len(new):
-        # A map that was copied and changed keeps its order: one pass in C finds the differences.
-        keys = list(compress(new, map(is_not, new.values(), old.values())))
-        if len(keys) * 4 < len(new):
-            before = old.get
-            return [(key, new[key]) for key in keys if before(key) is not new[key]]
-    before = old.get
-    return [(key, value) for key, value in new.items() if before(key) is not value]
+_ALL: WeakSet[Grouping[Any]] = WeakSet()
+
+
+def replaced(old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
+    """Tells all indices that ``new`` differs from ``old`` by these IDs at most. It only saves time."""
+    for grouping in _ALL:
+        grouping.note(old, new, ids)
 
 
 class Memo(Generic[R]):
@@ -123,7 +117,7 @@ class Memo(Generic[R]):
         """Returns the remembered value, or the result of ``build`` for new inputs."""
         known = self._inputs
         same = known is not None and tick == self._tick and len(known) == len(inputs)
-        if not same or known is None or any(a is not b for a, b in zip(known, inputs, strict=True)):
+        if not same or known is None or any(map(is_not, known, inputs)):
             self._value = build()
             self._inputs = inputs
             self._tick = tick

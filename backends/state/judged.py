@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from operator import is_
+from typing import cast
 
 from backends.model import Kind, Service, Snapshot, Task
 from backends.state.relations import relations
@@ -26,12 +28,6 @@ def _tasks_read(service: Service, snapshot: Snapshot) -> float:
     return max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
 
 
-def _counts_read(service: Service, snapshot: Snapshot) -> float:
-    if not service.has_counts:
-        return 0.0
-    return max(snapshot.listed.get(Kind.SERVICE, 0.0), snapshot.as_of.get(service.key, 0.0))
-
-
 _Judged = tuple[Service, tuple[Task, ...] | None, object, ServiceHealth, bool]
 
 
@@ -47,7 +43,7 @@ class _Services:
     def of(self, snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
         s = snapshot
         seen = (s.services, s.tasks, s.nodes, s.listed, s.tasks_of)
-        same = len(seen) == len(self._seen) and all(a is b for a, b in zip(seen, self._seen, strict=True))
+        same = len(seen) == len(self._seen) and all(map(is_, seen, self._seen))
         if same and now < self._until:
             return self._all
         each: dict[str, _Judged] = {}
@@ -55,10 +51,14 @@ class _Services:
         # Shared values are looked up once, outside the loop: there may be a thousand services at each frame.
         nodes, before, tasks_of = s.nodes, self._each, relations(s).tasks_of
         all_tasks, read_of = s.listed.get(Kind.TASK, 0.0), s.tasks_of
+        kind, all_counts = Kind.SERVICE, s.listed.get(Kind.SERVICE, 0.0)
+        as_of = cast("Mapping[tuple[Kind, str], float]", s.as_of)  # a plain tuple is quicker made than a key
+        changed = len(s.services) != len(before)
         for id, service in s.services.items():
-            read = all_tasks or id in read_of
-            tasks = tasks_of(id) if read else None
-            newer = bool(read) and _counts_read(service, s) > _tasks_read(service, s)
+            tasks, newer = None, False
+            if all_tasks or id in read_of:
+                tasks, read = tasks_of(id), max(all_tasks, read_of.get(id, 0.0))
+                newer = service.has_counts and (all_counts > read or as_of.get((kind, id), 0.0) > read)
             known = before.get(id)
             if (
                 known is None
@@ -69,12 +69,13 @@ class _Services:
                 or ((soon := known[3].until) is not None and now >= soon)
             ):
                 health = service_health(service, tasks, nodes, now, counts_newer=newer)
+                changed = changed or known is None or known[3] != health
                 known = (service, tasks, nodes, health, newer)
             each[id] = known
             soon = known[3].until
             if soon is not None and soon < until:
                 until = soon
-        if len(each) != len(self._each) or any(self._each.get(i) is not k for i, k in each.items()):
+        if changed:
             self._all = {i: k[3] for i, k in each.items()}
         self._seen, self._until, self._each = seen, until, each
         return self._all

@@ -9,9 +9,12 @@ from functools import cached_property
 from msgspec import Struct
 
 from backends.model import EMPTY, Attachment, Container, Key, Kind, Network, Service, Snapshot, Task
-from backends.state.addresses import AddressUse, address_use
+from backends.state.addresses import AddressUse, address_use, rough_size
 from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt, published
+
+#: Networks up to which the addresses of all are counted; of more, those that ``Relations.fullness`` points to.
+FEW_NETWORKS = 50
 
 
 class ReachableService(Struct, frozen=True):
@@ -91,18 +94,18 @@ class Relations:
 
     def containers_of(self, service_id: str) -> tuple[Container, ...]:
         """Returns the containers of a service on the nodes that were asked, by name."""
-        return _CONTAINERS.of(self.snapshot.containers, f"service:{service_id}") if service_id else ()
+        return _OF_SERVICE.of(self.snapshot.containers, service_id) if service_id else ()
 
     def containers_on(self, node_id: str) -> tuple[Container, ...]:
         """Returns the containers of a node, by name."""
-        return _CONTAINERS.of(self.snapshot.containers, f"node:{node_id}")
+        return _ON_NODE.of(self.snapshot.containers, node_id)
 
     def containers_in(self, network: Network) -> tuple[Container, ...]:
         """Returns the containers attached to a network, by name."""
         source = self.snapshot.containers
-        members = _CONTAINERS.of(source, f"network:{network.id}")
+        members = _IN_NETWORK.of(source, network.id)
         # A container that never started has the names of its networks only.
-        named = _CONTAINERS.of(source, f"network-name:{network.name}")
+        named = _IN_NETWORK.of(source, f"name:{network.name}")
         if named:
             at = network.node_id
             members += tuple(c for c in named if (not at or c.node_id == at) and c not in members)
@@ -110,13 +113,13 @@ class Relations:
 
     def containers_of_stack(self, stack: str) -> tuple[Container, ...]:
         """Returns the containers with a stack's label, by name."""
-        return _CONTAINERS.of(self.snapshot.containers, f"stack:{stack}") if stack else ()
+        return _OF_STACK.of(self.snapshot.containers, stack) if stack else ()
 
     def container_of(self, task: Task) -> Container | None:
         """Returns the container of a task, where its node was asked."""
         if task.container_id in self.snapshot.containers:
             return self.snapshot.containers[task.container_id]
-        found = _CONTAINERS.of(self.snapshot.containers, f"task:{task.id}")
+        found = _OF_TASK.of(self.snapshot.containers, task.id)
         return found[0] if found else None
 
     # -- networks ---------------------------------------------------------------------------------------
@@ -184,17 +187,46 @@ class Relations:
             lambda: address_use(network, services, tasks, containers, nodes),
         )
 
+    @property
+    def fullness(self) -> Mapping[str, float]:
+        """Estimated part of its addresses that is used, by ID of each network with an IPv4 subnet. It tells for which
+        of a thousand networks ``addresses`` is worth its time."""
+        s = self.snapshot
+
+        def build() -> dict[str, float]:
+            sizes = _SIZES.get(
+                (s.networks,), lambda: {n.id: size for n in s.networks.values() if (size := rough_size(n))}
+            )
+            held = dict.fromkeys(sizes, 0)
+            for service in s.services.values():
+                for id in [v.network_id for v in service.virtual_ips] or [n.id for n in self.networks_of(service)]:
+                    held[id] = held.get(id, 0) + 1 + service.running
+            for id, count in _LIVE_TASKS.sizes(s.tasks).items():
+                if count > held.get(id, count):
+                    held[id] = count
+            for id, count in standing.items():
+                held[id] = held.get(id, 0) + count
+            nodes, networks = len(s.nodes), s.networks
+            return {
+                id: ((used := held[id]) + (nodes if nodes < used or networks[id].ingress else used)) / size
+                for id, size in sizes.items()
+            }
+
+        standing = _STANDING.sizes(s.containers)
+        return _FULLNESS.get((s.networks, s.services, s.tasks, s.nodes), build, hash(frozenset(standing.items())))
+
     # -- ports, users, stacks ---------------------------------------------------------------------------
 
     @property
     def ports(self) -> tuple[PublishedAt, ...]:
         """All published ports, by number, with their conflicts."""
         s = self.snapshot
-        standing = _CONTAINERS.of(s.containers, "published")
+        standing = _PUBLISHING.of(s.containers, "")
 
         def build() -> tuple[PublishedAt, ...]:
-            hosting = {i.id: self.tasks_of(i.id) for i in s.services.values() if any(p.mode == "host" for p in i.ports)}
-            return published(s.services.values(), hosting, standing, s.nodes)
+            services = [i for i in s.services.values() if i.ports]
+            hosting = {i.id: self.tasks_of(i.id) for i in services if any(p.mode == "host" for p in i.ports)}
+            return published(services, hosting, standing, s.nodes)
 
         return _PORTS.get((s.services, s.tasks, standing, s.nodes), build)
 
@@ -213,14 +245,14 @@ class Relations:
             return Users(_SERVICES.of(s.services, f"{key.kind.value}:{key.id}"))
         if key.kind is Kind.VOLUME and key.id in s.volumes:
             volume = s.volumes[key.id]
-            held = _CONTAINERS.of(s.containers, f"volume:{volume.id}")
+            held = _HOLDING.of(s.containers, f"volume:{volume.id}")
             return Users(_SERVICES.of(s.services, f"volume:{volume.name}"), held)
         if key.kind is Kind.IMAGE and key.id in s.images:
             image = s.images[key.id]
             services: dict[str, Service] = {}
             for reference in (*image.tags, *image.digests):
                 services |= {i.id: i for i in _SERVICES.of(s.services, f"image:{reference}")}
-            held = _CONTAINERS.of(s.containers, f"image:{image.id}")
+            held = _HOLDING.of(s.containers, f"image:{image.id}")
             return Users(tuple(sorted(services.values(), key=_by_name)), held)
         return Users()
 
@@ -263,36 +295,17 @@ def _groups_of_service(service: Service) -> Iterable[str]:
     return names
 
 
-def _groups_of_container(container: Container) -> Iterable[str]:
-    names = {f"node:{container.node_id}"}
-    if service := container.service_id:
-        names.add(f"service:{service}")
-    elif any(b.host_port for b in container.ports):
-        names.add("published")
-    if task := container.task_id:
-        names.add(f"task:{task}")
-    if stack := container.stack:
-        names.add(f"stack:{stack}")
-    for a in container.networks:
-        names.add(f"network:{a.network_id}" if a.network_id else f"network-name:{a.network}")
-    for m in container.mounts:
-        if m.type == "volume" and m.name:
-            names.add(f"volume:{container.node_id}/{m.name}")
-    if container.image_id:
-        names.add(f"image:{container.node_id}/{container.image_id}")
-    return names
+def _networks_of(container: Container) -> Iterable[str]:
+    return [a.network_id or f"name:{a.network}" for a in container.networks]
 
 
-def _same_groups(old: Container, new: Container) -> bool:
-    """Tells cheaply that the groups are the same: a state event leaves these very objects alone."""
-    return (
-        old.labels is new.labels
-        and old.networks is new.networks
-        and old.mounts is new.mounts
-        and old.ports is new.ports
-        and old.node_id == new.node_id
-        and old.image_id == new.image_id
-    )
+def _publishes(container: Container) -> Iterable[str]:
+    return ("",) if container.ports and not container.service_id and any(b.host_port for b in container.ports) else ()
+
+
+def _held_by(container: Container) -> Iterable[str]:
+    volumes = [f"volume:{container.node_id}/{m.name}" for m in container.mounts if m.type == "volume" and m.name]
+    return (*volumes, f"image:{container.node_id}/{container.image_id}")
 
 
 # Shared by the process and used from one thread; the indices follow whichever snapshot is asked about.
@@ -301,9 +314,20 @@ _TASKS_BY_NODE: Grouping[Task] = Grouping(
     lambda t: (t.node_id,) if t.node_id else (), lambda t: (t.service_id, *_by_slot(t))
 )
 _TASKS_BY_NETWORK: Grouping[Task] = Grouping(lambda t: {a.network_id for a in t.networks}, _by_slot)
-_CONTAINERS: Grouping[Container] = Grouping(_groups_of_container, _by_name, _same_groups)
+_LIVE_TASKS: Grouping[Task] = Grouping(lambda t: () if t.is_over else [a.network_id for a in t.networks], _by_slot)
+# One for each question: a screen pays only for those that it asks.
+_ON_NODE: Grouping[Container] = Grouping(lambda c: (c.node_id,), _by_name)
+_OF_SERVICE: Grouping[Container] = Grouping(lambda c: (c.service_id,), _by_name)
+_OF_TASK: Grouping[Container] = Grouping(lambda c: (c.task_id,), _by_name)
+_OF_STACK: Grouping[Container] = Grouping(lambda c: (c.stack,), _by_name)
+_IN_NETWORK: Grouping[Container] = Grouping(_networks_of, _by_name)
+_STANDING: Grouping[Container] = Grouping(lambda c: () if c.task_id else _networks_of(c), _by_name)
+_PUBLISHING: Grouping[Container] = Grouping(_publishes, _by_name)
+_HOLDING: Grouping[Container] = Grouping(_held_by, _by_name)
 _SERVICES: Grouping[Service] = Grouping(_groups_of_service, _by_name)
 _NETWORKS_BY_NAME: Grouping[Network] = Grouping(lambda n: (n.name,), _by_name)
 _PORTS: Memo[tuple[PublishedAt, ...]] = Memo()
+_SIZES: Memo[dict[str, int]] = Memo()
+_FULLNESS: Memo[dict[str, float]] = Memo()
 _ADDRESSES: dict[str, Memo[AddressUse]] = {}
 _RELATIONS: list[Relations] = [Relations(EMPTY)]

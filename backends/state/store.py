@@ -8,35 +8,27 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice
+from operator import attrgetter
 from types import MappingProxyType
-from typing import NamedTuple
 
 from backends.model import EMPTY, Changes, Event, Snapshot
 from backends.model.load import NodeLoad
 from backends.state.fold.fold import Folded, fold
 from backends.state.fold.inputs import EngineEvents, Input
 
-
-class _Entry(NamedTuple):
-    order: int
-    number: int
-    """Order of arrival among events of the same moment."""
-    event: Event
+_ORDER = attrgetter("order")
 
 
-_Identity = tuple[int, str, str, str, str]
-
-
-def identity(event: Event) -> _Identity:
+def identity(event: Event) -> int:
     """Returns the key by which reports of different engines are the same event: the moment, the object, the action.
-    Marks and derived events have a source of their own.
+    Marks and derived events have a source of their own. A hash keeps nothing of the event alive.
 
     Each manager reports the swarm's objects: additions and changes with the object's own time, but removals with its
     present time (moby's ``eventTimestamp``). An ID is removed only once, so the moment does not count.
     """
     if event.scope == "swarm" and event.action == "remove":
-        return (0, event.id, event.action, event.type, event.source)
-    return (event.time_nano or int(event.time * 1e9), event.id, event.action, event.type, event.source)
+        return hash((event.id, event.type, event.source))
+    return hash((event.time_nano or int(event.time * 1e9), event.id, event.action, event.type, event.source))
 
 
 class EventRing:
@@ -47,10 +39,16 @@ class EventRing:
         (256)."""
         self._capacity = capacity
         self._total = 0
-        self._ordered: list[_Entry] = []
+        self._ordered: list[Event] = []
+        """By time; those of the same moment as they arrived."""
         self._arrived: deque[Event] = deque(maxlen=capacity)
-        self._seen: dict[_Identity, None] = {}
         self._memory = max(capacity, memory)
+        self._seen: set[int] = set()
+        self._seen_before: set[int] = set()
+        """What ``_seen`` had when it was last full."""
+        self._unnoted: deque[Event] = deque(maxlen=self._memory)
+        """Events that are not in ``_seen`` yet: as long as each is newer than all before it, nobody asks."""
+        self._newest = 0.0
 
     @property
     def total(self) -> int:
@@ -58,34 +56,39 @@ class EventRing:
 
     def has(self, event: Event) -> bool:
         """Tells whether this event was added before, as far back as is remembered."""
-        return identity(event) in self._seen
+        if event.time > self._newest and event.action != "remove":
+            return False
+        if self._unnoted:
+            if len(self._seen) > self._memory:
+                self._seen, self._seen_before = set(), self._seen
+            self._seen.update(map(identity, self._unnoted))
+            self._unnoted.clear()
+        return (known := identity(event)) in self._seen or known in self._seen_before
 
     def add(self, events: Iterable[Event]) -> int:
         """Adds the new ones; returns their number."""
-        added = 0
+        ordered, added = self._ordered, 0
         for event in events:
-            known = identity(event)
-            if known in self._seen:
+            if self.has(event):
                 continue
-            self._seen[known] = None
-            self._total += 1
             added += 1
-            entry = _Entry(event.order, self._total, event)
-            if not self._ordered or self._ordered[-1] < entry:
-                self._ordered.append(entry)
+            if not ordered or (event.time > (last := ordered[-1]).time and event.ahead == last.ahead):
+                ordered.append(event)
             else:
-                insort(self._ordered, entry)
+                insort(ordered, event, key=_ORDER)
+            if event.time > self._newest:
+                self._newest = event.time
             self._arrived.append(event)
+            self._unnoted.append(event)
+        self._total += added
         # Cut in steps: dropping the first of a long list one by one would move it each time.
-        if len(self._ordered) > self._capacity + self._capacity // 4:
+        if len(self._ordered) > self._capacity + self._capacity // 50:
             del self._ordered[: len(self._ordered) - self._capacity]
-        if len(self._seen) > self._memory + self._memory // 4:
-            self._seen = dict.fromkeys(islice(self._seen, len(self._seen) - self._memory, None))
         return added
 
     def tail(self, count: int) -> Sequence[Event]:
         count = min(count, self._capacity)
-        return [e.event for e in self._ordered[-count:]] if count > 0 else []
+        return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
         """Returns events added since ``total`` was read, oldest first, as far as they are still kept. Late ones may be
@@ -94,7 +97,7 @@ class EventRing:
         if count <= 0:
             return []
         new = list(islice(reversed(self._arrived), count))[::-1]
-        new.sort(key=lambda e: e.order)
+        new.sort(key=_ORDER)
         return new
 
 
@@ -140,7 +143,7 @@ class Store:
 
     def _without_doubles(self, told: EngineEvents) -> EngineEvents:
         known = self.events.has
-        new: list[Event] = [e for e in told.events if not known(e)]
+        new = [e for e in told.events if not known(e)]
         return told if len(new) == len(told.events) else replace(told, events=new)
 
     def tell(self, changes: Changes) -> None:

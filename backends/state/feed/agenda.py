@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
+from itertools import islice
 
 from backends.api import Interest
 from backends.model import Key, Kind, Snapshot
+from backends.model.load import ID_LENGTH
 from backends.state.feed.asks import (
     COUNTS,
     COUNTS_ASIDE,
+    CROWD,
+    CROWDED_GAP,
     DEBOUNCE,
     EACH,
     GAP,
+    IN_FLOOD,
     MOST_IDS,
     NEVER,
     PROBE_FIRST,
@@ -78,15 +83,24 @@ class Agenda:
             if one.kind is Kind.TASK:
                 self._mark_tasks(one, snapshot, now)
             elif one.scope == "endpoints":
-                self._endpoints.happened(one.id, now)
+                if one.id in self.interest.networks:
+                    self._endpoints.happened(one.id, now)
+                else:
+                    self._inspected.pop(one.id, None)  # it is read when it is on screen again
             elif one.kind in self._kinds:
                 kind = self._kinds[one.kind]
                 if one.scope == "whole":
                     kind.want(now)
                 else:
                     kind.happened(one.id, now)
+                    if len(kind.dirty) > MOST_IDS and not self._wanted(one.kind):
+                        # Nobody asks for them, maybe for days.
+                        kind.clean()
+                        kind.want(now)
 
     def _mark_tasks(self, one: Dirty, snapshot: Snapshot, now: float) -> None:
+        if not self.primary:
+            return  # it is never asked for tasks
         if one.scope == "service":
             self.tasks.happened((one.id,), now)
         elif one.scope == "node":
@@ -159,7 +173,11 @@ class Agenda:
         for name, kind in self._kinds.items():
             if kind.busy or not self._wanted(name):
                 continue
-            floor = max(kind.asked + max(GAP, REST * kind.took), kind.not_before)
+            crowded = len(kind.dirty) > CROWD and not kind.again
+            floor = max(kind.asked + max(CROWDED_GAP if crowded else GAP, REST * kind.took), kind.not_before)
+            if floor > now + _SLACK and (crowded or (name is Kind.TASK and self.tasks.crowded)):
+                found.append((floor, Ask(name)))  # what exactly is asked is worked out when it is time
+                continue
             candidate = self._tasks(now, snapshot) if name is Kind.TASK else self._kind(name, kind, snapshot)
             if candidate is not None:
                 found.append((max(floor, candidate[0]), candidate[1]))
@@ -182,9 +200,9 @@ class Agenda:
             return kind.not_before, Ask(name)
         if kind.again:
             return kind.again_since + (DEBOUNCE if kind.again_since > NEVER else 0.0), Ask(name)
-        repair = (kind.whole + self._interval(name, kind, snapshot), Ask(name))
-        seen = self.interest.services & snapshot.services.keys()
-        if name is Kind.SERVICE and seen and not self._counted_by_tasks(snapshot):
+        repair = whole = (kind.whole + self._interval(name, kind, snapshot), Ask(name))
+        seen = self.interest.services & snapshot.services.keys() if name is Kind.SERVICE else frozenset()
+        if seen and not self._counted_by_tasks(snapshot):
             # Counts of many services come rarely; services on screen are asked for separately meanwhile.
             pace = COUNTS.interval(TYPICAL[name] * len(seen))
             self._seen = seen
@@ -192,18 +210,28 @@ class Agenda:
         if not kind.dirty:
             return repair
         due = min(kind.dirty.values()) + DEBOUNCE
-        if name in (Kind.IMAGE, Kind.SWARM, Kind.ENGINE) or worth_all(len(kind.dirty), TYPICAL[name], kind.size):
+        dirty: Collection[str] = kind.dirty
+        if name in (Kind.CONTAINER, Kind.SERVICE) and min(kind.came, kind.came_before) > CROWD:
+            if whole[0] <= kind.asked:
+                return whole
+            dirty = self._pressing(name, dirty, snapshot) | seen
+        if name in (Kind.IMAGE, Kind.SWARM, Kind.ENGINE) or worth_all(len(dirty), TYPICAL[name], kind.size):
             return due, Ask(name)
         # Objects that were removed meanwhile need no question.
         as_of = snapshot.as_of
         known = snapshot.containers if name is Kind.CONTAINER else None
-        ids = frozenset(id for id in kind.dirty if known is None or id in known or Key(name, id) not in as_of)
-        for id in [i for i in kind.dirty if i not in ids]:
+        ids = frozenset(id for id in dirty if known is None or id in known or Key(name, id) not in as_of)
+        for id in [i for i in dirty if i not in ids]:
             del kind.dirty[id]
             kind.newest.pop(id, None)
         if len(ids) > MOST_IDS:
-            ids = frozenset(sorted(ids, key=kind.dirty.__getitem__)[:MOST_IDS])
+            ids = frozenset(sorted(ids, key=lambda id: kind.dirty.get(id, NEVER))[:MOST_IDS])
         return min((due, Ask(name, Scope(ids=ids))), repair, key=_when) if ids else repair
+
+    def _pressing(self, name: Kind, dirty: Collection[str], snapshot: Snapshot) -> set[str]:
+        """Returns what is asked for in a flood: new objects, containers on screen, and a few that have waited long."""
+        known, shown = snapshot.containers if name is Kind.CONTAINER else snapshot.services, self.interest.kept
+        return {*islice(dirty, IN_FLOOD), *[id for id in dirty if id not in known or id[:ID_LENGTH] in shown]}
 
     @property
     def aside(self) -> float:
@@ -265,10 +293,15 @@ class Agenda:
         """Notes that the request goes out now."""
         kind = self._endpoints if ask.network else self._kinds[ask.kind]
         kind.busy, kind.asked = True, now
+        kind.came_before, kind.came = kind.came, 0
         # The answer may lack an event of a moment ago: the engine reports a change at about the time at which it
         # records it.
         settled = now - DEBOUNCE / 5
         if ask.network:
+            fresh = now - REPAIR[Kind.NETWORK].shortest
+            self._inspected = {
+                id: at for id, at in self._inspected.items() if at > fresh or id in self.interest.networks
+            }
             self._inspected[ask.network] = now
             kind.settle((ask.network,), settled)
         elif ask.kind is Kind.TASK and ask.scope is not None:

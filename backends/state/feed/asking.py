@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Sequence
+from itertools import pairwise
 
 from msgspec.structs import replace
 
@@ -23,7 +24,7 @@ from backends.errors import (
 from backends.model import Container, Image, Kind, Network, Swarm, Value, Volume
 from backends.state.feed.agenda import Agenda
 from backends.state.feed.asks import Ask
-from backends.state.feed.clock import Clock, within
+from backends.state.feed.clock import BREATH, Clock, within
 from backends.state.feed.engine_status import NO_ANSWER, NO_LEADER, EngineStatus
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS, Dirty, Inspected, Listing, ManagerTrouble, SwarmTold
 from backends.state.store import Store
@@ -42,6 +43,8 @@ _SWARM_LIMIT, _SLOWEST = 8.0, 200_000.0
 
 #: Seconds for which a connection counts as slow after it was.
 _SLOW_FOR = 60.0
+#: Objects of a listing that are compared in one go.
+_PART = 250
 
 
 class Asker:
@@ -177,25 +180,36 @@ class Asker:
             authority = self._agenda.manager and not self._agenda.trouble
         size = self._bytes() - before if before is not None and len(self._since) == 1 else 0
         node_id = self.status.node_id if ask.kind in LOCAL_KINDS else ""
-        folded = self._store.apply(
-            [Listing(ask.kind, self._placed(items), at, node_id, ask.scope, authority=authority)]
-        )
-        now = self._clock.monotonic()
-        self._agenda.answered(ask, asked, size, len(items), now - asked)
-        self._agenda.mark(folded.dirty, self._store.snapshot, now)
-        changed = [key.id for key in folded.changes.keys if key.kind is ask.kind]
+        took = self._clock.monotonic() - asked
+        changed = await self._fold(Listing(ask.kind, self._placed(items), at, node_id, ask.scope, authority=authority))
+        now, snapshot = self._clock.monotonic(), self._store.snapshot
+        self._agenda.answered(ask, asked, size, len(items), took)
         if ask.kind is Kind.SERVICE:
             if known:
                 # A changed count means that the tasks changed.
-                self._agenda.tasks.happened((i for i in changed if i in folded.snapshot.services), now)
-            self._agenda.tasks.forget(folded.snapshot.services)
+                self._agenda.tasks.happened((i for i in changed if i in snapshot.services), now)
+            self._agenda.tasks.forget(snapshot.services)
         elif ask.kind is Kind.TASK:
-            tasks = folded.snapshot.tasks
+            tasks = snapshot.tasks
             services = frozenset(tasks[i].service_id for i in changed if i in tasks)
             if ask.scope is None:
-                self._agenda.tasks.all_read(folded.snapshot, asked)
+                self._agenda.tasks.all_read(snapshot, asked)
             else:
                 self._agenda.tasks.answered(tuple(ask.scope.services), size, services, now)
+
+    async def _fold(self, listing: Listing) -> list[str]:
+        """Makes an answer known; returns the IDs of what changed. A long one that has to be compared with what is known
+        is folded in parts, so that keys get their turn."""
+        kind, count = listing.kind, len(listing.items)
+        parted = listing.complete and kind is not Kind.TASK and kind in self._store.snapshot.listed
+        changed: list[str] = []
+        for first, last in pairwise((0, *range(_PART, count if parted else 0, _PART), None)):
+            folded = self._store.apply([replace(listing, first=first, last=last)])
+            self._agenda.mark(folded.dirty, folded.snapshot, self._clock.monotonic())
+            changed += [key.id for key in folded.changes.keys if key.kind is kind]
+            if last is not None:
+                await self._clock.sleep(BREATH)
+        return changed
 
     def _lost_swarm(self, items: Sequence[Value]) -> bool:
         had = any(n.is_swarm for n in self._store.snapshot.networks.values())

@@ -16,7 +16,12 @@ from backends.state.fold.inputs import Scope
 
 #: Minimum seconds between two requests of a kind, for whatever reason.
 GAP = 1.0
-#: The same as a multiple of the last answer's duration: a slow connection has room for others, too.
+#: The same while more than ``CROWD`` objects wait to be asked for: an engine that filters looks at all that it has.
+CROWDED_GAP, CROWD = 2.0, 50
+#: Known objects that are not on screen in one request, while crowd follows crowd. The others wait until it is calmer,
+#: or for the next whole listing.
+IN_FLOOD = 10
+#: ``GAP`` as a multiple of the last answer's duration: a slow connection has room for others, too.
 REST = 3.0
 #: Seconds between the first event that makes something dirty and the request, so that one request serves many.
 DEBOUNCE = 0.15
@@ -133,6 +138,9 @@ class Turn:
     """IDs reported by events, with the time of the first event."""
     newest: dict[str, float] = field(default_factory=dict)
     """The same with the time of the newest event, which may be missing in an answer that covers the first one."""
+    came: int = 0
+    came_before: int = 0
+    """Reports of objects since the last request, and between the last two."""
     busy: bool = False
     size: int = 0
     took: float = 0.0
@@ -156,6 +164,7 @@ class Turn:
         """Notes that an event reported the object."""
         self.dirty.setdefault(id, now)
         self.newest[id] = now
+        self.came += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
         """Notes a request for these objects: clean, except for changes after ``settled``, which are requested once

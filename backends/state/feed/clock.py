@@ -8,6 +8,8 @@ from collections.abc import Callable, Coroutine
 from typing import Protocol, TypeVar
 
 T = TypeVar("T")
+#: Seconds between two parts of long work. A key needs several turns of the loop, so a single one is not enough.
+BREATH = 0.003
 
 
 class Clock(Protocol):
@@ -87,10 +89,10 @@ class Alarm:
         return rung
 
     async def _wait(self, seconds: float | None) -> None:
-        rung = asyncio.ensure_future(self._rung.wait())
-        pending = {rung}
-        if seconds is not None:
-            pending.add(asyncio.ensure_future(_slept(self._clock, seconds)))  # type: ignore[arg-type]
+        if seconds is None:
+            await self._rung.wait()
+            return
+        pending = {asyncio.ensure_future(self._rung.wait()), asyncio.ensure_future(_slept(self._clock, seconds))}
         try:
             await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
         finally:

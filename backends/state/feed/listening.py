@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Sequence
 from itertools import islice
 
@@ -12,7 +13,7 @@ from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import Event, EventSource
 from backends.state.event_times import with_own_times
 from backends.state.feed.agenda import Agenda
-from backends.state.feed.clock import Alarm, Clock
+from backends.state.feed.clock import BREATH, Alarm, Clock
 from backends.state.feed.engine_status import FETCHED_BEFORE, EngineStatus
 from backends.state.fold.inputs import EngineEvents, Gap
 from backends.state.store import Store, identity
@@ -21,6 +22,9 @@ from backends.state.wording import duration
 #: Seconds between two folds of events; a single event is folded at once. After ``MANY`` in one go the next are gathered
 #: for longer, since each fold copies the maps that it changes.
 BATCH, LARGE_BATCH, MANY = 0.05, 0.1, 20
+#: After ``FLOOD`` such folds in a row, events are gathered for ``FLOOD_BATCH`` seconds; ``MOST`` are folded at
+#: once, since keys wait meanwhile.
+FLOOD, FLOOD_BATCH, MOST = 10, 0.5, 800
 #: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
 HISTORY = 3600.0
 #: Seconds by which a replay begins before the newest known event: an engine stops its replay at the first older event,
@@ -54,12 +58,16 @@ class Listener:
         self.problem = ""
         """Sentence if events do not arrive although the engine answers, else empty."""
         self._waiting: list[Event] = []
+        self._crowded = 0
+        """Folds in a row of many events."""
         self._alarm = Alarm(clock)
         self._newest = self._newest_of_swarm = 0.0
         """Times of the newest events ever read, of the engine's own and of the swarm's, each by its own clock."""
         self._own: dict[object, bool] = {}
         """Identities of the newest events of this engine, more than it may replay; true for the engine's own, false for
         those of the swarm."""
+        self._unnoted: deque[Event] = deque(maxlen=_REMEMBERED)
+        """The newest events that are not in ``_own`` yet: it is needed only after a reconnect."""
         self._was_down = False
         """True if nothing listened at the engine's socket since the last session."""
         self._before = 0.0
@@ -114,6 +122,8 @@ class Listener:
                     self._status.heard()
                     self._waiting += batch
                     self._alarm.ring()
+                    if self._crowded > FLOOD and MANY <= len(batch) < 2 * MOST:
+                        await self._clock.sleep(FLOOD_BATCH)
             finally:
                 self._before = self._status.engine_time()
         raise Disconnected("The engine ended the stream of events.")
@@ -125,28 +135,33 @@ class Listener:
                 await self._alarm.wait(max(0.0, self._replay_until - self._clock.monotonic()))
             else:
                 await self._alarm.wait(None)
-            many = len(self._waiting) >= MANY
+            # The same number a second counts as many, however long they were gathered.
+            many = MANY * (FLOOD_BATCH / LARGE_BATCH if self._crowded > FLOOD else 1)
+            self._crowded = self._crowded + 1 if len(self._waiting) >= many else 0
+            for _ in range(len(self._waiting) // MOST):
+                self.flush(MOST)
+                await self._clock.sleep(BREATH)
             self.flush()
             if self._waiting_for_replay_is_over():
                 self._settle(continuous=self._by_swarm_alone(0))
-            await self._clock.sleep(LARGE_BATCH if many else BATCH)
+            await self._clock.sleep(LARGE_BATCH if self._crowded else BATCH)
 
-    def flush(self) -> None:
-        """Folds the events read so far."""
+    def flush(self, most: int | None = None) -> None:
+        """Folds the events read so far, or the first ``most``."""
         if not self._waiting:
             return
-        batch, self._waiting = self._waiting, []
+        batch = self._waiting[:most]
+        del self._waiting[:most]
         node_id = self._status.node_id
         events = [e if e.node_id == node_id else replace(e, node_id=node_id) for e in with_own_times(batch)]
         if self._unsure_since is not None:
             self._compare(events)
-        self._note(events)
+        newest = self._note(events)
         replayed: Sequence[Event] = ()
         if self._clock.monotonic() <= self._replay_until:
             replayed = [e for e in events if e.time <= self._began]
             events = [e for e in events if e.time > self._began] if replayed else events
-        newest = max((e.time for e in events if e.source is EventSource.ENGINE and e.scope != "swarm"), default=None)
-        if newest is not None:
+        if newest is not None and (not replayed or newest > self._began):
             self._status.happened(newest)
         told = [EngineEvents(replayed, replay=True)] if replayed else []
         if events:
@@ -156,16 +171,23 @@ class Listener:
             self._agenda.mark(folded.dirty, self._store.snapshot, self._clock.monotonic())
             self._dirtied()
 
-    def _note(self, events: Sequence[Event]) -> None:
-        for e in events:
-            if e.source is EventSource.ENGINE:
-                self._own[identity(e)] = e.scope != "swarm"
-                if e.scope == "swarm":
-                    self._newest_of_swarm = max(self._newest_of_swarm, e.time)
-                else:
-                    self._newest = max(self._newest, e.time)
+    def _note(self, events: Sequence[Event]) -> float | None:
+        """Remembers events for a reconnect; returns the time of the newest of the engine's own."""
+        engine = EventSource.ENGINE
+        told = [e for e in events if e.source is engine]
+        self._unnoted += told
+        newest = max([e.time for e in told if e.scope != "swarm"], default=None)
+        self._newest = max(self._newest, newest or 0.0)
+        self._newest_of_swarm = max([self._newest_of_swarm, *[e.time for e in told if e.scope == "swarm"]])
+        return newest
+
+    def _known(self) -> dict[object, bool]:
+        """Returns ``_own``, brought up to date."""
+        self._own.update({identity(e): e.scope != "swarm" for e in self._unnoted})
+        self._unnoted.clear()
         if len(self._own) > 2 * _REMEMBERED:
             self._own = dict(islice(self._own.items(), len(self._own) - _REMEMBERED, None))
+        return self._own
 
     def _waiting_for_replay_is_over(self) -> bool:
         return (
@@ -185,7 +207,8 @@ class Listener:
         It must be one of the engine's own. Those of the swarm carry the time at which the swarm recorded them, and a
         restarted manager reads the records, and reports them, once more.
         """
-        known = [e for e in replayed if identity(e) in self._own]
+        own = self._known()
+        known = [e for e in replayed if identity(e) in own]
         self._seen_again = self._seen_again or bool(known)
         if any(e.scope != "swarm" for e in known):
             self._settle(continuous=True)
@@ -195,7 +218,7 @@ class Listener:
     def _by_swarm_alone(self, new: int) -> bool:
         """Tells whether known events of the swarm suffice as the proof: the engine cannot have kept any of its own, as
         it kept ``new`` ones since, and it was there all the time."""
-        kept = islice(reversed(self._own.values()), max(0, _KEPT - new))
+        kept = islice(reversed(self._known().values()), max(0, _KEPT - new))
         return self._seen_again and not self._was_down and not any(kept)
 
     def _settle(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import islice
 
 from backends.model import Kind, Service, Snapshot
 from backends.state.feed.asks import DEBOUNCE, NEVER, TASKS_HOT, TASKS_SEEN, TASKS_SHORT, TYPICAL, Share
+from backends.state.grouping import Grouping
 
 #: Maximum of services in one request.
 MOST_SERVICES = 50
@@ -30,12 +32,14 @@ class TaskPolls:
         self._newest: dict[str, float] = {}
         """The same services with the time of the newest event."""
         self._crowd_asked = float("-inf")
-        self._short_of: Mapping[str, Service] = {}
-        self._short: frozenset[str] = frozenset()
-        """Services of ``_short_of`` that are short of replicas."""
         self._unchanged: dict[str, int] = {}
         self._size = 0.0
         """Average bytes of one service's tasks."""
+
+    @property
+    def crowded(self) -> bool:
+        """True while more services have changed than are read at once."""
+        return len(self._asked_for) > CROWD
 
     def happened(self, services: Iterable[str], now: float) -> None:
         """Notes a change of these services: their tasks are read soon, and often for a while."""
@@ -57,11 +61,12 @@ class TaskPolls:
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
         on_screen, seen = seen, seen & services.keys() - self._hot.keys()
-        if self._short_of is not services:
-            self._short_of, self._short = services, frozenset(s.id for s in services.values() if _short(s))
-        short = self._short - seen - self._hot.keys()
+        short = set(_SHORT.ids(services, "")) - seen - self._hot.keys()
         when: dict[str, float] = {}
-        for share, members in ((TASKS_HOT, self._hot.keys()), (TASKS_SEEN, seen), (TASKS_SHORT, short)):
+        # Of hundreds, a few at a time and each in its turn: large answers keep keys waiting.
+        flood = len(self._asked_for) > MOST_HOT
+        hot = on_screen & self._hot.keys() if flood else self._hot.keys()
+        for share, members in ((TASKS_HOT, hot), (TASKS_SEEN, seen), (TASKS_SHORT, short)):
             pace, read = self.pace(len(members), share), self._read
             if members is not short:
                 step = min(share.longest, pace)
@@ -72,9 +77,12 @@ class TaskPolls:
                 patience = 1 + self._unchanged.get(id, 0) // 4
                 when[id] = read.get(id, NEVER) + min(share.longest, pace * patience)
         # A few changed services are read at once; many that change all the time, at the pace of a rollout.
-        if len(self._asked_for) > CROWD:
-            hold = self._crowd_asked + self.pace(len(self._asked_for), TASKS_HOT)
-            when.update(dict.fromkeys(self._asked_for, max(hold, min(self._asked_for.values()))))
+        if self.crowded:
+            most = CROWD if flood else min(MOST_SERVICES, len(self._asked_for))
+            hold = self._crowd_asked + self.pace(most, TASKS_HOT)
+            when = {id: at for id, at in when.items() if id not in self._asked_for}
+            longest = islice(filter(services.__contains__, self._asked_for), most)
+            when.update(dict.fromkeys(longest, max(hold, min(self._asked_for.values()))))
             when.update({id: self._asked_for[id] for id in on_screen & self._asked_for.keys()})
         else:
             when.update(self._asked_for)
@@ -90,7 +98,7 @@ class TaskPolls:
     def asked(self, services: Iterable[str], now: float) -> None:
         """Notes that a request for their tasks is under way."""
         services = tuple(services)
-        if len(self._asked_for) > CROWD and not self._asked_for.keys().isdisjoint(services):
+        if self.crowded and not self._asked_for.keys().isdisjoint(services):
             self._crowd_asked = now
         for id in services:
             self._read[id] = now
@@ -142,3 +150,6 @@ def _short(service: Service) -> bool:
         return service.has_counts and service.completed < wanted
     wanted = service.replicas if service.replicas is not None else service.desired
     return service.has_counts and service.running < wanted
+
+
+_SHORT: Grouping[Service] = Grouping(lambda one: ("",) if _short(one) else (), id)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import repeat
 from types import MappingProxyType
 from typing import Any, TypeVar, cast
 
@@ -24,7 +26,8 @@ from backends.model import (
     Task,
     Value,
 )
-from backends.state.fold.inputs import Dirty
+from backends.state.fold.inputs import LOCAL_KINDS, Dirty
+from backends.state.grouping import Grouping, replaced
 
 
 def stacks_of(
@@ -73,6 +76,21 @@ FIELDS = {
     Kind.SECRET: "secrets",
 }
 _STACKED = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET})
+#: Seconds after which nothing is kept of an object that is gone: no answer is under way for so long.
+FORGOTTEN = 600.0
+#: ``Snapshot.as_of`` is searched for such objects whenever it has grown by so many.
+_SWEEP = 1024
+_BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,), id) for kind in LOCAL_KINDS}
+
+
+class _Fields(dict[str, Any]):
+    """Fields of a snapshot by name, some of them replaced."""
+
+    def __init__(self, base: Snapshot) -> None:
+        self._base = base
+
+    def __missing__(self, name: str) -> Any:
+        return self.setdefault(name, getattr(self._base, name))
 
 
 def writable(source: Mapping[K, V]) -> dict[K, V]:
@@ -91,6 +109,11 @@ class SnapshotDraft:
         """True while the events being folded are older than the session."""
         self._maps: dict[str, dict[Any, Any]] = {}
         self._values: dict[str, Any] = {}
+        self._fields = _Fields(base)
+        self.field = self._fields.__getitem__
+        """Returns a field of the changed snapshot."""
+        self._written: dict[Kind, set[str]] = defaultdict(set)
+        """IDs of the objects that were stored or removed."""
         self._keys: set[Key] = set()
         self._kinds: set[Kind] = set()
         self._links = False
@@ -98,52 +121,50 @@ class SnapshotDraft:
 
     # -- reading ----------------------------------------------------------------------------------------
 
-    def field(self, name: str) -> Any:
-        """Returns a field of the changed snapshot."""
-        if name in self._maps:
-            return self._maps[name]
-        return self._values[name] if name in self._values else getattr(self.base, name)
-
     def all(self, kind: Kind) -> Mapping[str, Value]:
         """Returns the objects of a kind by ID."""
-        return cast(Mapping[str, Value], self.field(FIELDS[kind]))
+        return cast("Mapping[str, Value]", self.field(FIELDS[kind]))
 
     def get(self, kind: Kind, id: str) -> Value | None:
         return self.all(kind).get(id)
 
+    def maybe_on(self, kind: Kind, node_id: str) -> Iterable[str]:
+        """Returns IDs among which are all of a node's own objects of a kind, without a look at other nodes."""
+        return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
+
     @property
     def containers(self) -> Mapping[str, Container]:
-        return cast(Mapping[str, Container], self.field("containers"))
+        return cast("Mapping[str, Container]", self.field("containers"))
 
     @property
     def networks(self) -> Mapping[str, Network]:
-        return cast(Mapping[str, Network], self.field("networks"))
+        return cast("Mapping[str, Network]", self.field("networks"))
 
     @property
     def services(self) -> Mapping[str, Service]:
-        return cast(Mapping[str, Service], self.field("services"))
+        return cast("Mapping[str, Service]", self.field("services"))
 
     @property
     def nodes(self) -> Mapping[str, Node]:
-        return cast(Mapping[str, Node], self.field("nodes"))
+        return cast("Mapping[str, Node]", self.field("nodes"))
 
     @property
     def tasks(self) -> Mapping[str, Task]:
-        return cast(Mapping[str, Task], self.field("tasks"))
+        return cast("Mapping[str, Task]", self.field("tasks"))
 
     def told(self, key: Key) -> float | None:
         """Returns the time at which an object was last reported individually; see ``Snapshot.as_of``."""
-        return cast(Mapping[Key, float], self.field("as_of")).get(key)
+        return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
         """Returns the time of the last whole listing of a kind on ``node_id``, or (``swarm``) of the whole swarm."""
         if swarm:
-            return cast(Mapping[Kind, float], self.field("listed")).get(kind)
-        return cast(Mapping[tuple[Kind, str], float], self.field("listed_on")).get((kind, node_id))
+            return cast("Mapping[Kind, float]", self.field("listed")).get(kind)
+        return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))
 
     def ahead(self, node_id: str) -> float:
         """Returns the seconds by which a node's clock is ahead of ours, as far as known."""
-        clock = cast(Mapping[str, ClockOffset], self.field("clocks")).get(node_id)
+        clock = cast("Mapping[str, ClockOffset]", self.field("clocks")).get(node_id)
         return clock.counted if clock is not None else 0.0
 
     # -- changing ---------------------------------------------------------------------------------------
@@ -152,13 +173,13 @@ class SnapshotDraft:
         """Returns a map of the snapshot, to be changed."""
         found = self._maps.get(name)
         if found is None:
-            found = self._maps[name] = writable(getattr(self.base, name))
+            found = self._maps[name] = self._fields[name] = writable(getattr(self.base, name))
         return found
 
     def set(self, name: str, value: object) -> None:
         """Replaces a field that is no map."""
         if self.field(name) != value:
-            self._values[name] = value
+            self._values[name] = self._fields[name] = value
 
     def put(self, kind: Kind, id: str, value: Value, *, quiet: bool = False) -> None:
         """Stores an object. ``quiet`` is for differences that are not worth reporting."""
@@ -166,6 +187,7 @@ class SnapshotDraft:
         if old is value:
             return
         self.map(FIELDS[kind])[id] = value
+        self._written[kind].add(id)
         if not quiet:
             self.changed(Key(kind, id))
         if kind in _STACKED and not self._restack:
@@ -175,7 +197,9 @@ class SnapshotDraft:
         """Stores objects of a kind that had none."""
         found: dict[str, Value] = {item.id: item for item in items}  # type: ignore[attr-defined]
         self.map(FIELDS[kind]).update(found)
-        self._keys.update([Key(kind, id) for id in found])
+        self._written[kind].update(found)
+        # As ``Key(kind, id)``, in a third of its time.
+        self._keys.update(map(tuple.__new__, repeat(Key), zip(repeat(kind), found)))
         if found:
             self._kinds.add(kind)
         if kind in _STACKED and any(_stack_of(item)[0] for item in found.values()):
@@ -185,6 +209,7 @@ class SnapshotDraft:
         """Removes an object, if it is there."""
         if id in self.all(kind):
             old = self.map(FIELDS[kind]).pop(id)
+            self._written[kind].add(id)
             self.changed(Key(kind, id))
             if kind in _STACKED and _stack_of(old)[0]:
                 self._restack = True
@@ -193,7 +218,12 @@ class SnapshotDraft:
         """Remembers that ``key`` was reported individually at that time."""
         known = self.told(key)
         if known is None or known < at:
-            self.map("as_of")[key] = at
+            as_of = self.map("as_of")
+            as_of[key] = at
+            # A whole listing clears them away, too, but a kind that is not on screen has none.
+            if known is None and len(as_of) % _SWEEP == 0:
+                for old in [k for k, told in as_of.items() if told < at - FORGOTTEN and self.get(*k) is None]:
+                    del as_of[old]
 
     def changed(self, key: Key) -> None:
         self._keys.add(key)
@@ -210,7 +240,7 @@ class SnapshotDraft:
     def touch(self, at: float) -> None:
         """Notes that the snapshot is at least as new as ``at``."""
         if at > self.field("taken"):
-            self._values["taken"] = at
+            self._values["taken"] = self._fields["taken"] = at
 
     # -- the result -------------------------------------------------------------------------------------
 
@@ -222,6 +252,9 @@ class SnapshotDraft:
         fields |= self._values
         if not fields.keys() - {"taken"}:
             return self.base
+        for kind, ids in self._written.items():
+            if ids:
+                replaced(getattr(self.base, FIELDS[kind]), fields[FIELDS[kind]], ids)
         return replace(self.base, **fields)
 
     def changes(self) -> Changes:
@@ -232,8 +265,8 @@ class SnapshotDraft:
         new = stacks_of(
             self.services.values(),
             self.networks.values(),
-            cast(Mapping[str, Config], self.field("configs")).values(),
-            cast(Mapping[str, Secret], self.field("secrets")).values(),
+            cast("Mapping[str, Config]", self.field("configs")).values(),
+            cast("Mapping[str, Secret]", self.field("secrets")).values(),
         )
         old = self.base.stacks
         for name in old.keys() | new.keys():

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from types import MappingProxyType
 
 from msgspec.structs import replace
 
 from backends.model import Attachment, Container, Event, EventSource, Key, Kind
 from backends.state.describe import base_action, describe
 from backends.state.event_times import leader_of, stamped_by
-from backends.state.fold.draft import SnapshotDraft
+from backends.state.fold.draft import FORGOTTEN, SnapshotDraft
 from backends.state.fold.inputs import Dirty
 
 
@@ -20,14 +19,17 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
     before = set(draft.dirty) if replay else None
     draft.replaying = replay
     leader = leader_of(draft.nodes) if draft.field("clocks") else ""
+    offsets = set(map(draft.ahead, {leader, *[event.node_id for event in events]}))
+    alike = offsets.pop() if len(offsets) == 1 else None
+    engine, add = EventSource.ENGINE, draft.events.append
     for event in events:
-        if event.source is not EventSource.ENGINE:
-            draft.events.append(event)
+        if event.source is not engine:
+            add(event)
             continue
-        ahead = draft.ahead(stamped_by(event, leader))
-        draft.events.append(describe(replace(event, ahead=ahead) if ahead else event, draft))
-        fold = _FOLD.get(event.type)
-        if fold is not None:
+        ahead = draft.ahead(stamped_by(event, leader)) if alike is None else alike
+        add(describe(event, draft, ahead))
+        # Most events are those of health checks, which change nothing.
+        if not event.action.startswith("exec_") and (fold := _FOLD.get(event.type)) is not None:
             fold(draft, event)
     if before is not None:
         draft.dirty = before
@@ -118,7 +120,11 @@ def _container(draft: SnapshotDraft, event: Event) -> None:
         return
     if action == "oom":
         id = event.attributes.get("com.docker.swarm.service.id") or event.id
-        draft.set("killed", MappingProxyType({**draft.field("killed"), id: event.time}))
+        killed = draft.map("killed")
+        for old in [i for i, at in killed.items() if at < event.time - FORGOTTEN]:
+            if old not in draft.services and old not in draft.containers:
+                del killed[old]
+        killed[id] = event.time
         return
     if action == "commit":
         draft.dirty.add(Dirty(Kind.IMAGE, "whole", "", event.node_id))
@@ -193,7 +199,7 @@ def _attachment(draft: SnapshotDraft, event: Event, joined: bool) -> None:
             draft.put(Kind.CONTAINER, id, replace(container, networks=left))
             draft.mark(key, event.time)
             draft.touch(event.time)
-    if network is not None and any(e.container_id == id for e in network.endpoints):
+    if network is not None and network.endpoints and any(e.container_id == id for e in network.endpoints):
         rest = tuple(e for e in network.endpoints if e.container_id != id)
         draft.put(Kind.NETWORK, event.id, replace(network, endpoints=rest))
         draft.mark(network.key, event.time)

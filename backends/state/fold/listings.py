@@ -5,14 +5,16 @@ Tasks send no events: theirs are derived from the difference of two listings.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from itertools import filterfalse
+from operator import attrgetter
 from typing import TypeVar, cast
 
 from msgspec.structs import replace
 
 from backends.model import Container, Event, EventSource, Key, Kind, Network, Task, Value
 from backends.state.event_times import leader_of, stamped_by
-from backends.state.fold.draft import SnapshotDraft
+from backends.state.fold.draft import FORGOTTEN, SnapshotDraft
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
 from backends.state.wording import exit_text, short_image
 
@@ -20,6 +22,8 @@ V = TypeVar("V", bound=Value)
 
 #: Seconds for which removals are remembered beyond a listing, for listings of other nodes under way.
 _KEPT = 60.0
+#: Every listed value has an ID, which ``Value`` does not say.
+_id: Callable[[Value], str] = attrgetter("id")
 
 
 def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
@@ -29,10 +33,6 @@ def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
     else:
         _objects(draft, listing)
     draft.touch(listing.at)
-
-
-def _id(item: Value) -> str:
-    return cast(str, getattr(item, "id"))  # noqa: B009 - every listed value has one, which Value does not say
 
 
 def _objects(draft: SnapshotDraft, listing: Listing) -> None:
@@ -51,27 +51,31 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
     before = draft.listed(kind, listing.node_id, swarm=kind not in LOCAL_KINDS)
     if before is not None and before > at:
         return
-    if draft.all(kind):
-        for item in listing.items:
+    known, as_of = draft.all(kind), draft.field("as_of")
+    items = listing.items[listing.first : listing.last]
+    if known:
+        for item in items:
             _take(draft, listing, item)
     else:
         # The first listing of a kind may have ten thousand objects, and there is nothing to compare them with.
-        draft.fill(kind, [item for item in listing.items if not _later(draft, Key(kind, _id(item)), at)])
-    present = {_id(item) for item in listing.items}
-    known = draft.all(kind).items()
-    if kind in LOCAL_KINDS and kind is not Kind.NETWORK:
-        # Each of hundreds of nodes lists its own: those of the others are passed over quickly.
-        node_id = listing.node_id
-        gone = [i for i, value in known if getattr(value, "node_id", "") == node_id and i not in present]
-    else:
-        gone = [i for i, value in known if i not in present and _speaks_for(draft, listing, value)]
-    for id in gone:
-        if not _later(draft, Key(kind, id), at):
+        later = {key.id for key, told in as_of.items() if told > at and key.kind is kind}
+        draft.fill(kind, [item for item in items if _id(item) not in later] if later else items)
+    if listing.last is not None:
+        return
+    present = set(map(_id, listing.items))
+    maybe: Iterable[str] = known
+    if kind in LOCAL_KINDS and len(known) > 2 * len(present) and not (kind is Kind.NETWORK and listing.authority):
+        maybe = draft.maybe_on(kind, listing.node_id)  # each of hundreds of nodes lists its own
+    for id in list(filterfalse(present.__contains__, maybe)):
+        if _speaks_for(draft, listing, draft.get(kind, id)) and not _later(draft, Key(kind, id), at):
             draft.drop(kind, id)
     _listed(draft, listing)
-    as_of = draft.field("as_of")
-    done = [key for key, told in as_of.items() if key.kind is kind and told <= at - _KEPT]
-    done += [key for key, told in as_of.items() if key.kind is kind and told <= at and key.id in present]
+    if kind is Kind.SERVICE:
+        _forget_tasks(draft, at)
+    old = at - _KEPT
+    done = [
+        key for key, told in as_of.items() if told <= at and key.kind is kind and (told <= old or key.id in present)
+    ]
     for key in done:
         draft.map("as_of").pop(key, None)
 
@@ -165,6 +169,16 @@ def _same_start(old: float | None, new: float | None, at: float) -> bool:
 # -- tasks ----------------------------------------------------------------------------------------------
 
 
+def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
+    """Drops the tasks of services that were removed: only a listing of all tasks would tell that they are gone."""
+    services = draft.services
+    gone = {id for id, read in draft.field("tasks_of").items() if id and id not in services and read < at - FORGOTTEN}
+    for id in gone:
+        del draft.map("tasks_of")[id]
+    for task in [task for task in draft.tasks.values() if task.service_id in gone] if gone else ():
+        draft.drop(Kind.TASK, task.id)
+
+
 def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
     at = listing.at
     before = draft.field("tasks_of")
@@ -189,7 +203,7 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
     gone = [
         t.id
         for t in old_tasks.values()
-        if t.id not in present and (asked is None or t.service_id in asked) and before.get(t.service_id, 0.0) <= at
+        if (asked is None or t.service_id in asked) and t.id not in present and before.get(t.service_id, 0.0) <= at
     ]
     for id in gone:
         draft.drop(Kind.TASK, id)

@@ -8,7 +8,7 @@ from itertools import pairwise
 from backends.api import Interest
 from backends.model import EMPTY, Container, Kind, Network, Service, Snapshot, Value, Volume
 from backends.state.feed.agenda import Agenda
-from backends.state.feed.asks import COUNTS, REPAIR, TASKS, Ask, Share
+from backends.state.feed.asks import COUNTS, IN_FLOOD, MOST_IDS, REPAIR, TASKS, Ask, Share
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Dirty, Listing, Scope
 
@@ -280,3 +280,35 @@ def test_over_a_slow_way_one_question_is_open_at_a_time() -> None:
     agenda.answered(second, 10.0, 100, 1)
     agenda.refresh(11.0)
     assert first not in agenda.next(29.0, EMPTY)[1]
+
+
+def test_in_a_flood_what_is_new_or_on_screen_comes_first_and_the_rest_after_it() -> None:
+    round = Round()
+    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), kept=frozenset({"c999"})))
+    round.sizes[Kind.CONTAINER] = 13_000_000
+    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(1000)))
+    round.run(5)
+    asked: list[frozenset[str]] = []
+    for turn in range(5):
+        ids = [*(f"c{200 * turn + n}" for n in range(200)), f"new{turn}"]
+        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
+        asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
+    assert [len(ids) for ids in asked] == [201, *[IN_FLOOD + 1] * 3, IN_FLOOD + 2]
+    assert {"new4", "c999"} <= asked[-1]
+    asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
+    assert len(frozenset().union(*asked)) == 1005
+
+
+def test_reports_that_nobody_asks_for_do_not_pile_up() -> None:
+    round = Round(Kind.VOLUME)
+    round.run(2)
+    round.agenda.watch(Interest())
+    for n in range(MOST_IDS + 1):
+        round.agenda.mark([Dirty(Kind.VOLUME, "id", f"{n}"), Dirty(Kind.NETWORK, "endpoints", f"{n}")], EMPTY, 2.0)
+    assert not round.agenda._kinds[Kind.VOLUME].dirty
+    assert not round.agenda._endpoints.dirty
+    round.agenda.watch(Interest(kinds=frozenset({Kind.VOLUME})))
+    assert of(Kind.VOLUME, round.run(1)) == [(2.15, None)]
+    other = Agenda(primary=False)
+    other.mark([Dirty(Kind.TASK, "service", "s")], EMPTY, 0.0)
+    assert not other.tasks._asked_for

@@ -299,7 +299,7 @@ def test_groupings_follow_any_map(sources: list[dict[str, tuple[str, int]]]) -> 
     for source in [s for one in sources for s in (one, {**one, "a": ("x", 9)})]:
         for name in "xyz":
             assert grouping.of(source, name) == tuple(sorted(v for v in source.values() if v[0] == name))
-            assert grouping.count(source, name) == sum(1 for v in source.values() if v[0] == name)
+            assert len(grouping.ids(source, name)) == sum(1 for v in source.values() if v[0] == name)
 
 
 def test_a_memo_is_built_again_when_an_input_or_the_tick_changes() -> None:
