@@ -1,7 +1,7 @@
 """From the cluster to the screen: changes are gathered to frames, and time passes for ages.
 
 Changes on a quiet screen are shown at once, many at most ten times a second (two over a slow link), and a flood that
-goes on and on at half of that: nobody reads faster, and keys come first.
+goes on and on at half of that, a torrent every two seconds: nobody reads faster, and keys come first.
 Nothing here knows a widget.
 """
 
@@ -15,7 +15,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from backends.api import Cluster
-from backends.model import Changes
+from backends.model import Changes, Kind
 from tui.tables.spec import Moment
 
 _log = logging.getLogger(__name__)
@@ -26,6 +26,8 @@ BURST = 3
 #: Frames one after the other that hold several changes, or ``MANY`` events, each make a flood; from then on each frame
 #: has ``CALM`` intervals.
 FLOOD, MANY, CALM = 10, 10, 2
+#: From ``TORRENT`` events a second on, more of the same is shown every ``RARE`` seconds, and ages get the slowest tick.
+TORRENT, RARE = 600, 2.0
 #: Seconds that a first change waits for others that come with it.
 GATHER = 0.01
 #: Seconds between two looks at the clock while ages change by the second, and at most.
@@ -62,9 +64,14 @@ class Bridge:
         self._whole = False
         self._crowded = 0
         """Frames in a row that held several changes."""
+        self._rate = self._flushed = 0.0
+        """Events a second of late, and the time of the last frame."""
+        self._usual: frozenset[Kind] = frozenset()
+        """Kinds that have changed in this torrent. Another one is what somebody has just opened, or news."""
         self._free = 0.0
         """Time of the next frame: there is an allowance of one an interval, of which ``BURST`` are kept."""
         self._next: asyncio.TimerHandle | None = None
+        self._due = 0.0
         self._tick_next: asyncio.TimerHandle | None = None
         self._tick_delay = TICK
         self._paused = False
@@ -102,7 +109,11 @@ class Bridge:
         if self._next is not None:
             self._next.cancel()
             self._next = None
-        crowded = len(self._pending) > 1 or sum(part.events for part in self._pending) >= MANY
+        now, events = asyncio.get_running_loop().time(), sum(part.events for part in self._pending)
+        passed = max(GATHER, now - self._flushed)
+        self._rate += (events / passed - self._rate) * min(1.0, passed / RARE)
+        self._flushed = now
+        crowded = len(self._pending) > 1 or events >= MANY or self._rate > MANY / INTERVAL
         # A single quiet frame does not end a flood, some do.
         self._crowded = min(2 * FLOOD, self._crowded + 1) if crowded else self._crowded // 2
         changes = None if whole or self._whole else merged(self._pending)
@@ -114,10 +125,13 @@ class Bridge:
         if changes is not None and not changes:
             return
         kept = (BURST - 1) * self._interval
+        torrent = self._rate > TORRENT
+        self._usual = self._usual | changes.kinds if torrent and changes is not None else frozenset()
         step = self._interval * (CALM if self._crowded >= FLOOD else 1)
-        self._free = max(self._free, asyncio.get_running_loop().time() - kept) + step
+        self._free = max(self._free, now - kept) + step
         self.frames += 1
-        self._hurry()
+        if not torrent:
+            self._hurry()
         began = time.perf_counter()
         self._deliver(Frame(self._moment(), changes))
         if _log.isEnabledFor(logging.DEBUG):
@@ -128,10 +142,17 @@ class Bridge:
         if not changes or (self._whole and self._paused):
             return
         self._pending.append(changes)
-        if self._next is None and not self._paused:
-            loop = asyncio.get_running_loop()
-            due = max(self._free, loop.time() + GATHER)
-            self._next = loop.call_at(due, self.flush)
+        if self._paused:
+            self._pending, self._whole = [], True
+            return
+        loop = asyncio.get_running_loop()
+        due = max(self._free, loop.time() + GATHER)
+        if self._rate > TORRENT and not changes.links and changes.kinds <= self._usual:
+            due = max(due, self._flushed + RARE)
+        if self._next is None or due < self._due:
+            if self._next is not None:
+                self._next.cancel()
+            self._next, self._due = loop.call_at(due, self.flush), due
 
     def _schedule_tick(self) -> None:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._ticked)
@@ -145,7 +166,8 @@ class Bridge:
 
     def _ticked(self) -> None:
         moved = False if self._paused else self._tick(self._moment().now)
-        self._tick_delay = TICK if moved else min(SLOWEST_TICK, self._tick_delay + TICK)
+        torrent = self._rate > TORRENT and asyncio.get_running_loop().time() < self._flushed + 2 * RARE
+        self._tick_delay = TICK if moved and not torrent else min(SLOWEST_TICK, self._tick_delay + TICK)
         self._schedule_tick()
 
 

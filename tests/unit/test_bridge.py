@@ -10,7 +10,7 @@ import pytest
 
 from backends.api import Cluster
 from backends.model import EMPTY, Changes, Key, Kind
-from tui.bridge import BURST, FLOOD, GATHER, INTERVAL, Bridge, Frame
+from tui.bridge import BURST, FLOOD, GATHER, INTERVAL, RARE, Bridge, Frame
 from tui.tables.spec import Moment
 
 
@@ -150,3 +150,25 @@ def test_a_flood_gets_half_the_frames_until_it_is_over(stage: Stage) -> None:
     stage.change()
     stage.loop.go(1.0)
     assert round(stage.frames[0][0] - at, 6) == GATHER
+
+
+def test_a_torrent_gets_rare_frames_but_news_do_not_wait(stage: Stage) -> None:
+    for _ in range(40):
+        stage.change(events=500)
+        stage.loop.go(0.5)
+    assert len([at for at, _ in stage.frames if at > stage.loop.now - 10]) == 10 / RARE
+    for news in (Changes(kinds=frozenset({Kind.IMAGE})), Changes(links=True)):
+        before = len(stage.frames)
+        stage.cluster.tell(news)
+        stage.loop.go(2 * INTERVAL)
+        assert len(stage.frames) == before + 1
+    assert sum(frame.changes.events for _, frame in stage.frames if frame.changes) == 20_000
+
+
+def test_nothing_piles_up_while_the_terminal_is_lent(stage: Stage) -> None:
+    stage.bridge.pause()
+    for _ in range(3):
+        stage.change()
+    assert not stage.bridge._pending
+    stage.bridge.resume()
+    assert stage.frames[-1][1].changes is None

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from backends import folders
-from backends.model import Key, Kind, LinkState
+from backends.model import Changes, Key, Kind, LinkState
 from backends.state.alarms import WAYS, Alarm, Alarms, follow
 from backends.state.wording import listing
 from tui.actions.objects import get
@@ -25,8 +25,13 @@ from tui.text.clean import clean
 
 #: Seconds between two looks: many changes are looked at together.
 LOOK = 1.0
+#: The same after a look at more than ``MANY`` events; and the events after which it is looked at once, well before the
+#: history lets go of them.
+FLOOD_LOOK, MANY, MOST = 3.0, 600, 3000
 #: Seconds that the user's command has, and how many run at once.
 LIMIT, AT_ONCE = 10.0, 4
+#: Alarms that a message names at most.
+_NAMED = 4
 
 
 class AlarmWatch:
@@ -39,11 +44,14 @@ class AlarmWatch:
         self._command = tuple(map(folders.whole, settings.command))
         self._seen = self._session.cluster.events.total
         self._unread: tuple[Alarm, ...] = ()
+        self._more = 0
+        """Unread ones that are only counted: nobody may look for days."""
         self._message = ""
         """What the message on the screen says of ``_unread``."""
         self._turn = asyncio.Semaphore(AT_ONCE)
         self._next: asyncio.TimerHandle | None = None
-        self._end = self._session.cluster.subscribe(lambda _: self._look_in(LOOK))
+        self._pause = LOOK
+        self._end = self._session.cluster.subscribe(self._changed)
         self.look()
 
     def close(self) -> None:
@@ -51,6 +59,9 @@ class AlarmWatch:
         self._end()
         if self._next is not None:
             self._next.cancel()
+
+    def _changed(self, _: Changes) -> None:
+        self._look_in(0.0 if self._session.cluster.events.total - self._seen > MOST else self._pause)
 
     def _look_in(self, seconds: float) -> None:
         """Looks then, unless it does sooner."""
@@ -68,6 +79,7 @@ class AlarmWatch:
         if cluster.snapshot.link.state is not LinkState.LIVE:
             return  # events wait
         events, self._seen = cluster.events.after(self._seen), cluster.events.total
+        self._pause = FLOOD_LOOK if len(events) > MANY else LOOK
         self.state = follow(self.state, cluster.snapshot, events, now)
         if self.state.rung:
             from tui.tables.alarms import ALARMS
@@ -100,9 +112,12 @@ class AlarmWatch:
         toast, key = self._screen.toast, self._screen.keymap.key("alarm.go")
         unread = bool(self._message) and self._message in toast.text
         others = toast.text.replace(self._message, "").strip("\n") if unread else toast.text
-        self._unread = (*(self._unread if unread else ()), *alarms)
+        told = (*(self._unread if unread else ()), *alarms)
+        # Of those that are not named, an error is kept for its colour.
+        self._unread = (*told[:_NAMED], *sorted(told[_NAMED:], key=lambda one: one.severity != "err")[:1])
+        self._more = (self._more if unread else 0) + len(told) - len(self._unread)
         does = "goes there" if len(self._unread) == 1 else "shows them"
-        self._message = _words(self._unread) + (f"   {key} {does}" if key else "   :alarms")
+        self._message = _words(self._unread, self._more) + (f"   {key} {does}" if key else "   :alarms")
         bad = bool(others) or any(one.severity == "err" for one in self._unread)
         toast.say("\n".join(filter(None, (others, self._message))), "err" if bad else "warn")
 
@@ -175,7 +190,8 @@ class AlarmWatch:
         spare(Path(folders.config_file()), alarm.rule, alarm.name)
 
 
-def _words(alarms: Sequence[Alarm]) -> str:
+def _words(alarms: Sequence[Alarm], more: int = 0) -> str:
     if len(alarms) == 1:
         return clean(f"{alarms[0].name}: {alarms[0].why}")
-    return f"{len(alarms)} alarms: {clean(listing([one.name for one in alarms]))}"
+    names = [one.name for one in alarms] + [""] * more
+    return f"{len(names)} alarms: {clean(listing(names, _NAMED))}"

@@ -26,6 +26,8 @@ from tui.tables.unasked import asked_note, unasked_rows
 from tui.text.ago import age, stamp
 from tui.text.span import Line
 
+_KIND = Kind.CONTAINER
+
 
 class ContainerRow(Value, frozen=True, kw_only=True):
     """Container with its short name (``web.2``)."""
@@ -36,7 +38,7 @@ class ContainerRow(Value, frozen=True, kw_only=True):
     @property
     def key(self) -> Key:
         """The container's."""
-        return self.container.key
+        return tuple.__new__(Key, (_KIND, self.container.id))  # as ``Key()``, in half of its time
 
 
 def _containers(snapshot: Snapshot, place: Place) -> Iterable[Container]:
@@ -60,7 +62,7 @@ def _make(container: Container, snapshot: Snapshot) -> ContainerRow:
 
 
 def _rows(snapshot: Snapshot, place: Place) -> Iterable[ContainerRow]:
-    return [_make(c, snapshot) for c in _containers(snapshot, place)]
+    return [ContainerRow(container=c, name=container_name(c, snapshot)) for c in _containers(snapshot, place)]
 
 
 def _inside(container: Container, snapshot: Snapshot, place: Place) -> bool:
@@ -86,8 +88,9 @@ def _row(snapshot: Snapshot, place: Place, key: Key) -> ContainerRow | None:
 
 
 def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
-    """Changed containers, and those of changed tasks and services; a node or a link touches all."""
-    if changes.links:
+    """Changed containers, and those of changed tasks and services; a node touches all, and so does our own engine,
+    which names the machine outside of a swarm."""
+    if Kind.NODE in changes.kinds or (snapshot.engine is not None and snapshot.engine.key in changes.keys):
         return None
     keys: set[Key] = set()
     for key in changes.keys:
@@ -101,8 +104,6 @@ def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | 
         elif key.kind is Kind.SERVICE:
             tasks = relations(snapshot).tasks_of(key.id)
             keys |= {container.key for task in tasks if (container := relations(snapshot).container_of(task))}
-        elif key.kind is Kind.NODE:
-            return None
     return keys
 
 

@@ -23,7 +23,7 @@ class Delta:
     rows: set[Key] = field(default_factory=set)
     """Rows that came, changed or went."""
     everything: bool = False
-    """All rows were made anew; ``rows`` says nothing then."""
+    """Any row may look different; ``rows`` says nothing then."""
     moved: bool = False
     """Whether the list of rows shown, or their order, is another."""
 
@@ -91,7 +91,7 @@ class TableModel(Generic[R]):
         again = self.spec.row
         if again is None:
             return self.set(moment, hold) if keys else Delta()
-        delta = Delta()
+        delta = Delta(everything=changes.links)  # rows of a node that does not answer look different
         rows = self.rows
         for key in keys:
             new, old = again(moment.snapshot, self.place, key), rows.get(key)
@@ -174,8 +174,8 @@ class TableModel(Generic[R]):
     def _place(self, ranks: list[Rank], *, chosen: bool = False) -> bool:
         before = self.order
         self._ranks = ranks
-        self._rank_of = {entry[-1]: entry for entry in ranks}
         self.order = [entry[-1] for entry in ranks]
+        self._rank_of = dict(zip(self.order, ranks, strict=True))
         self._keep_cursor(before, chosen)
         return before != self.order
 

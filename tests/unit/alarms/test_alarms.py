@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from typing import Any
+from unittest.mock import MagicMock
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -12,6 +13,7 @@ from backends.model import (
     Container,
     EngineInfo,
     Event,
+    Key,
     Kind,
     Link,
     LinkState,
@@ -23,8 +25,9 @@ from backends.model import (
 )
 from backends.model import SwarmMembership as Membership
 from backends.model.load import NodeLoad
-from backends.state.alarms import REST, RULES, Alarms, follow, mute
+from backends.state.alarms import REST, RULES, Alarm, Alarms, follow, mute
 from backends.state.findings import findings
+from tui.screens.alarms import AlarmWatch
 
 NOW = 1_700_000_000.0
 SERVICE, TASK = "com.docker.swarm.service.id", "com.docker.swarm.task.id"
@@ -324,3 +327,23 @@ def test_a_full_disk_is_not_over_while_nobody_can_read_it() -> None:
     # WHEN there is room again THEN it is over
     state = watch.at(80, world(load={"w1": NodeLoad(at=NOW + 80, disk=100, disk_free=90)}))
     assert [alarm.over for alarm in state.listed] == [NOW + 80]
+
+
+def test_what_is_noted_of_an_alarm_goes_with_it() -> None:
+    gone, muted = ("memory", "gone"), ("memory", "muted")
+    state = follow(Alarms(failures={gone: "exit 1"}, mutes={gone: NOW - 1, muted: NOW + 1}), world(), (), NOW)
+    assert (state.failures, list(state.mutes)) == ({}, [muted])
+
+
+async def test_unread_alarms_are_counted_and_not_kept() -> None:
+    screen = MagicMock()
+    screen.toast.text = ""
+    screen.toast.say.side_effect = lambda text, _: setattr(screen.toast, "text", text)
+    watch = AlarmWatch(screen)
+    watch.state = Alarms()
+    alarm = Alarm(rule="leader", about="", key=Key(Kind.NODE, ""), name="", severity="warn", why="", since=NOW)
+    for n in range(20):
+        watch.tell([replace(alarm, name=f"n{n}", severity="err" if n == 10 else "warn")])
+    assert screen.toast.text.startswith("20 alarms: n0, n1, n2 and 17 more")
+    assert screen.toast.say.call_args.args[1] == "err"
+    assert len(watch._unread) == 5

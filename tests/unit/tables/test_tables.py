@@ -161,7 +161,12 @@ def test_containers_follow_their_service_and_their_link() -> None:
     changes = Changes(frozenset({Key(Kind.SERVICE, container.service_id)}), frozenset({Kind.SERVICE}))
     assert container.key in (affected(snapshot, Place("containers"), changes) or ())
     # WHEN a node is lost THEN every row may be old
-    assert affected(snapshot, Place("containers"), Changes(links=True)) is None
+    model = TableModel(TABLES["containers"], Place("containers"))
+    model.set(Moment(snapshot, 0.0))
+    rows = dict(model.rows)
+    assert model.update(Moment(snapshot, 0.0), Changes(links=True)).everything
+    # AND none is made anew for that: there may be hundreds of nodes
+    assert all(model.rows[key] is row for key, row in rows.items())
 
 
 def test_a_task_that_changes_touches_the_row_of_its_service() -> None:

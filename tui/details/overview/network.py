@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model import Network
 from backends.state.addresses import AddressUse
 from backends.state.health import network_health
-from backends.state.relations import relations
+from backends.state.relations import FEW_NETWORKS, relations
 from tui.details.blocks import Block
 from tui.details.network.network import addresses, used_line
 from tui.details.network.port import where
@@ -16,29 +16,38 @@ from tui.text.fit import cut_line, fit, width
 from tui.text.span import Line, Span, line
 
 
-def _fullest(moment: Moment) -> list[tuple[Network, AddressUse]]:
-    """Networks of the swarm (of a plain engine: all) with their addresses, the fullest first."""
+def _counted(moment: Moment) -> list[Network]:
+    """Networks of the swarm; of a plain engine all."""
+    networks = moment.snapshot.networks.values()
+    return [n for n in networks if n.is_swarm] if moment.snapshot.in_swarm else list(networks)
+
+
+def _fullest(moment: Moment, found: list[Network], most: int) -> list[tuple[Network, AddressUse]]:
+    """The fullest networks with their addresses, the fullest first."""
     s = moment.snapshot
-    found = [n for n in s.networks.values() if n.is_swarm or not s.in_swarm]
+    if len(found) > FEW_NETWORKS:
+        fullness = relations(s).fullness
+        found = sorted(found, key=lambda n: (-fullness.get(n.id, -1.0), n.name))[: 2 * most]
     uses = [(n, addresses(n, s)) for n in found]
-    return sorted(uses, key=lambda pair: (-(pair[1].used / pair[1].size if pair[1].size else -1.0), pair[0].name))
+    return sorted(uses, key=lambda pair: (-(pair[1].used / pair[1].size if pair[1].size else -1.0), pair[0].name))[
+        :most
+    ]
 
 
 def networks_block(moment: Moment, cells: int, height: int) -> Block:
     """The fullest networks with a gauge of their addresses."""
-    uses = _fullest(moment)
-    shown = uses[: max(height - 2, 1)] if len(uses) > height - 2 else uses
+    found = _counted(moment)
+    shown = _fullest(moment, found, max(height - 2, 1))
     names = max(8, min(22, max((width(n.name) for n, _ in shown), default=8)))
     bar = max(0, min(26, cells - names - 2 - 10 - 19 - 15))
     head = [("NAME", names), ("DRIVER", 8), ("SUBNET", 17)] + ([("ADDRESSES", bar)] if bar >= 8 else [])
     rows: list[Line] = [(*((fit(t, size) + "  ", "muted") for t, size in head), (fit("USED", 11, "r"), "muted"))]
     for network, use in shown:
         rows.append(_network_row(network, use, names, bar))
-    if len(shown) < len(uses):
-        rows[-1] = ((f"{len(uses) - len(shown) + 1} more", "faint"),)
+    if len(shown) < len(found):
+        rows[-1] = ((f"{len(found) - len(shown) + 1} more", "faint"),)
     s = moment.snapshot
-    local = sum(1 for n in s.networks.values() if not n.is_swarm)
-    swarm = len(s.networks) - local
+    swarm, local = len(found), len(s.networks) - len(found)
     right = f"{number(swarm)} of the swarm, {number(local)} local" if s.in_swarm else number(len(s.networks))
     return Block("Networks", tuple(rows), right)
 
@@ -65,7 +74,7 @@ def _network_row(network: Network, use: AddressUse, names: int, bar: int) -> Lin
 def networks_in_short(moment: Moment, cells: int, height: int) -> tuple[Line, ...]:
     """The fullest networks, a row each, for screens of 80 columns."""
     rows: list[Line] = []
-    for network, use in _fullest(moment)[:height]:
+    for network, use in _fullest(moment, _counted(moment), height):
         word = network_health(network, use).word
         tone = {"filling": "warn", "failing": "err"}.get(word, "")
         bar = max(6, min(22, cells - 18 - 2 - 16 - 3 - 20))

@@ -32,7 +32,7 @@ def overview(moment: Moment, width: int, height: int) -> tuple[Line, ...]:
         lines = _wide(moment, width, height)
     else:
         lines = _narrow(moment, width, height)
-    return tuple(cut_line(row, width) for row in lines[:height])
+    return _CUT.get((lines,), lambda: tuple(cut_line(row, width) for row in lines[:height]), hash((width, height)))
 
 
 #: Seconds that figures of networks may lag behind: containers change with every event, addresses hardly do.
@@ -45,6 +45,7 @@ _NETWORKS: Memo[Block] = Memo()
 _SHORT: Memo[Block] = Memo()
 _PORTS: Memo[Block] = Memo()
 _STACKS: Memo[Block] = Memo()
+_CUT: Memo[tuple[Line, ...]] = Memo()
 _PICTURE: Memo[list[Line]] = Memo()
 
 

@@ -152,7 +152,7 @@ def services_block(moment: Moment, cells: int, height: int) -> Block:
         h = health.get(service.id)
         if h is not None:
             shown = f"{h.wanted}/{h.wanted}" if h.word == "complete" else h.replicas
-            groups.setdefault(h.word, []).append(line(service.name, (f" {shown}", "muted")))
+            groups.setdefault(h.word, []).append(((service.name, ""), (f" {shown}", "muted")))
     words = sorted(groups, key=lambda w: (rank(w), w))
     rows: list[Line] = []
     left = height - 1
