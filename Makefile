@@ -42,6 +42,7 @@ types: $(DEV)
 	$(BIN)/python -m mypy
 
 bench: $(DEV) ## measure: start-up, CPU, memory, key to repaint, bytes written, requests
+	@$(BIN)/python -m compileall -q backends tui
 	$(BIN)/python -m tests.bench $(ARGS)
 
 lab: $(DEV) ## a real three-node Swarm on this machine with dnet-tui in its manager (root, Linux)

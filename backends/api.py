@@ -279,6 +279,8 @@ class Interest:
     """Whether CPU, memory, network and disk are on screen."""
     kept: frozenset[str] = frozenset()
     """Containers and nodes, by their names in ``NodeLoad``, whose load is remembered for longer."""
+    all_load: bool = False
+    """Whether a script waits for the load of every container, however dear that is."""
     traffic: bool = False
     """Whether connections are on screen."""
     processes: str = ""

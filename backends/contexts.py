@@ -12,9 +12,8 @@ import re
 import stat
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 from urllib.parse import quote, urlsplit
-
-from msgspec import Struct
 
 from backends import docker_config
 from backends.errors import BadAddress
@@ -28,7 +27,7 @@ _SCHEMES = ("unix", "tcp", "ssh")
 _ADDED = (2375, 2376, 80, 443)
 
 
-class TlsMaterial(Struct, frozen=True):
+class TlsMaterial(NamedTuple):
     """Files for a TLS connection; ``skip_verify`` trusts any server."""
 
     ca: Path | None = None
@@ -44,7 +43,7 @@ def written(context: str, url: str) -> str:
     return context if usual else url
 
 
-class EndpointSpec(Struct, frozen=True):
+class EndpointSpec(NamedTuple):
     """Address of an engine, and its source."""
 
     url: str
@@ -93,7 +92,7 @@ def _machine(url: str) -> tuple[str, str, int, str]:
     return parts.scheme, parts.hostname or "", port, path
 
 
-class ContextEntry(Struct, frozen=True):
+class ContextEntry(NamedTuple):
     """Row of the list of contexts. ``problem`` is the reason why it cannot be used, or empty."""
 
     name: str

@@ -7,6 +7,7 @@ import logging
 import os
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
+from importlib import import_module
 
 from rich.console import RenderableType
 from textual.app import App, SystemCommand
@@ -327,7 +328,9 @@ class DnetApp(App[object], inherit_bindings=False):
 
 
 def _settle() -> None:
-    """The modules and the first screen stay for good: the collector need not look at them again."""
-    gc.collect()
+    """The modules and the first screen stay for good: the collector need not look at them again. The first
+    shell is not to wait for its modules."""
+    for module in ("tui.screens.shell", "backends.engine.exec"):
+        import_module(module)
     gc.freeze()
     gc.enable()

@@ -104,7 +104,7 @@ class Watchers:
             processes=interest.processes[:ID_LENGTH],
         )
         self.history.keep(interest.kept)
-        self._shown = interest.kept
+        self._shown = None if interest.all_load else interest.kept
         if wanted.traffic and not self._wanted.traffic:
             self.traffic.resume(time.time())
         if wanted != self._wanted:

@@ -24,15 +24,12 @@ def seconds(nanoseconds: int | None) -> float:
 
 class StringPool:
     """Pool that makes equal strings one object. Ten thousand rows repeat a few hundred images, nodes and label keys;
-    sharing them keeps the process small. A pool lives as long as one decoded answer; that of a stream starts anew after
-    ``most`` strings."""
+    sharing them keeps the process small. A pool lives as long as one decoded answer."""
 
-    __slots__ = ("_known", "_most")
+    __slots__ = ("_known",)
 
-    def __init__(self, most: int = 0) -> None:
-        """``most`` 0 sets no limit."""
+    def __init__(self) -> None:
         self._known: dict[str, str] = {}
-        self._most = most
 
     def text(self, value: str) -> str:
         """Returns the first string equal to ``value`` that this pool has seen."""
@@ -42,7 +39,5 @@ class StringPool:
         """Returns a map with shared keys and values."""
         if not value:
             return {}
-        if self._most and len(self._known) > self._most:
-            self._known.clear()
         share = self._known.setdefault
         return {share(k, k): share(v, v) for k, v in value.items()}

@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 
-from tests.bench import beside, figures, folder, keys, measure, nodes
+from tests.bench import beside, figures, folder, keys, measure, nodes, profile, soak
 from tests.bench.flood import flood
 
 
@@ -50,6 +50,8 @@ def main() -> None:
     nodes.table([1, 30] if options.quick else [1, 30, 300])
     print()
     figures.table(*((10, 1000) if options.quick else (100, 10_000)))
+    if not options.quick:
+        print(f"\n{profile.profile()}\n\n{soak.soak()}", flush=True)
     if os.geteuid() == 0 and not options.quick:
         print("\nwhat reading takes on a node, beside docker's stats", flush=True)
         subprocess.run([sys.executable, "-m", "tests.lab.watcher_bench"], check=False)

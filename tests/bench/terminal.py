@@ -142,7 +142,7 @@ class TerminalProgram:
                 os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait()
         if self._master >= 0:
-            os.close(self._master)
+            self.hang_up()
 
     def __enter__(self) -> TerminalProgram:
         return self

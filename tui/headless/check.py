@@ -66,7 +66,7 @@ async def run(cluster: Cluster, given: Arguments) -> int:
     # Figures are read from the start on: a node that hangs must not take the time of the others.
     measures = not _MEASURED.isdisjoint(names)
     with ClusterWatch(cluster) as watch:
-        cluster.watch(Interest(kinds=kinds, load=measures))
+        cluster.watch(Interest(kinds=kinds, load=measures, all_load=True))
         # The managers first: a node that hangs must not take the time of what they know.
         known = (await watch.settle(Need(kinds), given.timeout)).snapshot
         # Only tasks tell why replicas are missing, that one fails again and again, and how many addresses are taken; of
@@ -74,7 +74,7 @@ async def run(cluster: Cluster, given: Arguments) -> int:
         services = frozenset(id for id, h in services_health(known, time.time()).items() if h.running < h.wanted)
         if {"replicas", "updates"}.intersection(names) or ("networks" in names and len(known.services) <= MOST):
             kinds |= {Kind.TASK}
-        cluster.watch(Interest(kinds=kinds, services=services, load=measures))
+        cluster.watch(Interest(kinds=kinds, services=services, load=measures, all_load=True))
         need = Need(kinds, services=services)
         answer = await watch.settle(need, max(0.0, end - time.monotonic()))
         if Kind.CONTAINER in kinds:

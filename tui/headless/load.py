@@ -39,7 +39,7 @@ async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
         raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
     with ClusterWatch(cluster) as watch:
         answer = await watch.settle(_NEED, given.timeout)
-        cluster.watch(Interest(kinds=_NEED.kinds, load=True))
+        cluster.watch(Interest(kinds=_NEED.kinds, load=True, all_load=True))
         seen, missing = 0.0, answer.unasked
         said: tuple[Unasked, ...] | None = None
         while True:

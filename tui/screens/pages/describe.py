@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from backends.api import Interest, Json
 from backends.model import ContainerDetail, Key, Kind, LinkState
+from backends.state.load import remembered_as
 from backends.wire.decode import config_content, container_detail
 from tui.actions.objects import name_of
 from tui.details.describe import describe
@@ -88,4 +89,5 @@ class DescribePage(InspectPage):
                 kinds, services = kinds | {Kind.CONTAINER}, services | {task.service_id}
             elif key.kind in _LISTED:
                 kinds |= {key.kind}
-        return replace(wanted, kinds=kinds, services=services, load=True)
+        kept = {remembered_as(self._moment.snapshot, key) for key in self.targets if self._moment} - {""}
+        return replace(wanted, kinds=kinds, services=services, load=True, kept=wanted.kept | kept)
