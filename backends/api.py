@@ -7,6 +7,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, BinaryIO, Protocol, TypeVar
 
+import msgspec
 from msgspec import Struct
 
 from backends.model import Changes, EngineInfo, Event, Key, Kind, Snapshot, Swarm, Trouble, Value
@@ -302,13 +303,12 @@ class EventLog(Protocol):
         """Returns the events added since ``total`` was read, as far as they are still kept."""
 
 
-@dataclass(frozen=True, slots=True)
-class Budget:
+class Budget(Struct, frozen=True):
     """Requests to an engine since the start; printed by the bench and shown by ``:debug``."""
 
     requests: int = 0
     bytes: int = 0
-    by_path: Mapping[str, int] = field(default_factory=dict)
+    by_path: Mapping[str, int] = msgspec.field(default_factory=dict)
     arriving: float = 0.0
     """Seconds in which answers were arriving: next to none, except over a slow connection."""
     parts: int = 0

@@ -46,14 +46,18 @@ class FrameDriver(LendingDriver):
     def _working(self) -> WorkingSign:
         return WorkingSign(super().write)
 
-    def process_message(self, message: Message) -> None:
-        """Passes input on, and looks out for the effect of a key."""
-        typed = isinstance(message, (Key, Paste)) and not self.held
-        if typed:
+    def send_message(self, message: Message) -> None:
+        """Posts to the app from any thread, and looks out for the effect of a key. Textual's own makes a task and two
+        futures for each."""
+        if isinstance(message, (Key, Paste)) and not self.held:
             self._working.key_came()
-        super().process_message(message)
-        if typed:
-            self._loop.call_soon_threadsafe(self._loop.call_later, _SOON, self._app.call_after_refresh, self._key_done)
+            self._loop.call_soon_threadsafe(self._typed, message)
+        else:
+            self._loop.call_soon_threadsafe(self._app.post_message, message)
+
+    def _typed(self, message: Message) -> None:
+        self._app.post_message(message)
+        self._loop.call_later(_SOON, self._app.call_after_refresh, self._key_done)
 
     def input_paused(self) -> None:
         self._working.show_if_due(self._app.size.width)

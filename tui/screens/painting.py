@@ -19,9 +19,31 @@ def paint_now(screen: Screen[None]) -> None:
         if widget._repaint_required:
             widget._repaint_required = False
             screen._dirty_widgets.add(widget)
-    if screen._dirty_widgets:
-        screen._compositor.update_widgets(screen._dirty_widgets)
+    compositor, dirty = screen._compositor, screen._dirty_widgets
+    if len(dirty) == 1 and not compositor._dirty_regions and screen.is_active and _paint_alone(screen, *dirty):
+        dirty.clear()
+    elif dirty:
+        compositor.update_widgets(dirty)
         screen._compositor_refresh()
+
+
+def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
+    """Writes the changed rows of a widget straight to the terminal, unless another one lies over it."""
+    app = screen.app
+    visible = screen._compositor.visible_widgets  # from the front to the back
+    if widget not in visible or app._driver is None or app.is_headless:
+        return False
+    region, clip = visible[widget]
+    front = next((other for other, (area, _) in visible.items() if area.overlaps(region)), None)
+    if front is not widget or not clip.contains_region(region):
+        return False
+    rows = {y for area in widget._exchange_repaint_regions() for y in area.line_range}
+    lines = enumerate(widget.render_lines(region.size.region))
+    moves = [f"\x1b[{region.y + y + 1};{region.x + 1}H{line.render(app.console)}" for y, line in lines if y in rows]
+    app._begin_update()
+    app._driver.write("".join(moves) + "\x1b[1;1H")
+    app._end_update()
+    return True
 
 
 def paint_row(screen: Screen[Any], y: int) -> None:

@@ -76,10 +76,11 @@ class Opening:
         loop = self._runner.get_loop()
         # Textual finds its app by context variables. Tasks from before it share the context that it will set them in.
         loop.set_task_factory(lambda loop, work, **_: asyncio.Task(work, loop=loop, context=self._context))
-        snapshot = self._runner.run(self._listed(kinds))
+        # Not the snapshot as the result: the runner makes a ``repr`` of that, which takes longer than decoding it.
+        listed, snapshot = self._runner.run(self._listed(kinds)), self._session.cluster.snapshot
         loop.set_task_factory(None)
         self.size = width, height = terminal_size()
-        if snapshot is None or width < _SMALLEST[0] or height < _SMALLEST[1]:
+        if not listed or width < _SMALLEST[0] or height < _SMALLEST[1]:
             return
         try:
             frame = self._frame(snapshot)
@@ -90,8 +91,8 @@ class Opening:
         self.snapshot, self.typed_blind = snapshot, bool(self.keyboard.kept)
         write(self.memory.reduce(frame))
 
-    async def _listed(self, kinds: frozenset[Kind]) -> Snapshot | None:
-        """Starts the cluster; returns its snapshot once that has ``kinds``, ``None`` where something is wrong."""
+    async def _listed(self, kinds: frozenset[Kind]) -> bool:
+        """Starts the cluster; true once it has listed ``kinds``, false where something is wrong."""
         cluster, changed = self._session.cluster, asyncio.Event()
         unsubscribe = cluster.subscribe(lambda _: changed.set())
         await cluster.start()
@@ -100,13 +101,13 @@ class Opening:
                 while True:
                     snapshot = cluster.snapshot
                     if snapshot.link.problem or (snapshot.is_manager and snapshot.manager_problem):
-                        return None
+                        return False
                     if (kinds if snapshot.is_manager else kinds & LOCAL_KINDS) <= snapshot.listed.keys():
-                        return snapshot
+                        return True
                     changed.clear()
                     await changed.wait()
         except TimeoutError:
-            return None
+            return False
         finally:
             unsubscribe()
 

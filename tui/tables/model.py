@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
+
+from msgspec import Struct, field
 
 from backends.model import Changes, Key, Snapshot
 from tui.places import Place
@@ -16,8 +17,7 @@ R = TypeVar("R")
 Predicate = Callable[[Any, Moment], bool]
 
 
-@dataclass(slots=True)
-class Delta:
+class Delta(Struct):
     """Effect of an update on the rows."""
 
     rows: set[Key] = field(default_factory=set)

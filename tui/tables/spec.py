@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+import msgspec
 from msgspec import Struct
 
 from backends.api import Json
@@ -64,8 +65,7 @@ class Moment:
         return self.keys.get(key, key)
 
 
-@dataclass(frozen=True, slots=True)
-class Column(Generic[R]):
+class Column(Struct, Generic[R], frozen=True):
     """Column of a list. Widths are cells; ``width`` 0 takes the rest (at most one per table)."""
 
     id: str
@@ -103,8 +103,7 @@ class Detail(Struct, frozen=True):
     """The ``docker …`` line that makes or shows the same; ``c`` copies it."""
 
 
-@dataclass(frozen=True, slots=True)
-class TableSpec(Generic[R]):
+class TableSpec(Struct, Generic[R], frozen=True):
     """A list view. All callables are pure."""
 
     id: str
@@ -138,9 +137,9 @@ class TableSpec(Generic[R]):
     it, and all others have none."""
     style: Callable[[R, Moment], str] | None = None
     """A style for the whole row (past rows ``faint``), or empty."""
-    filters: Mapping[str, Callable[[R, Moment], str]] = field(default_factory=dict)
+    filters: Mapping[str, Callable[[R, Moment], str]] = msgspec.field(default_factory=dict)
     """Named fields of the filter language (``state=``, ``label=``, ``node=``)."""
-    measures: Mapping[str, Callable[[R, Moment], float]] = field(default_factory=dict)
+    measures: Mapping[str, Callable[[R, Moment], float]] = msgspec.field(default_factory=dict)
     """Named fields that the filter compares with numbers (``cpu>50%``), beside the columns that count."""
     haystack: Callable[[R, Moment], str] | None = None
     """Text searched by a bare word in the filter; default: the texts of all columns."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from backends.model import Changes, Key, Kind, Snapshot, Task, Value
 from backends.state.relations import relations

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
 from backends.model.load import ID_LENGTH, NEAR, NodeLoad

@@ -25,7 +25,6 @@ from typing import TYPE_CHECKING, Any, cast
 from textual import events
 from textual._xterm_parser import XTermParser
 from textual.drivers.linux_driver import LinuxDriver
-from textual.message import Message
 
 from tui.terminal.escapes import Escape, Escapes
 from tui.terminal.keyboard import Keyboard
@@ -124,10 +123,6 @@ class LendingDriver(LinuxDriver):
         else:
             super().disable_input()
         self._stopped.recv(1)
-
-    def send_message(self, message: Message) -> None:
-        """Posts to the app from any thread; Textual's own makes a task and two futures for each key."""
-        self._loop.call_soon_threadsafe(self._app.post_message, message)
 
     def suspend_application_mode(self) -> None:
         """Gives the terminal away."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from msgspec import Struct
@@ -114,11 +115,16 @@ def head_line(slots: Sequence[Slot], sort: str, up: bool) -> Line:
     return tuple(out)
 
 
-class RenderedRow(Struct, frozen=True):
+class RenderedRow(Struct, frozen=True, dict=True):
     """Rendered row: its cells (each as wide as its slot) and the lines below it, without cursor and mark."""
 
     cells: tuple[Line, ...]
     under: tuple[Line, ...]
+
+    @cached_property
+    def usual(self) -> Line:
+        """Its first line where it has neither cursor nor mark, and nothing has just changed."""
+        return first_line(self, (" ", ""), (" ", ""), "", "", frozenset())
 
 
 def opens(spec: TableSpec[Any], cells: int) -> bool:

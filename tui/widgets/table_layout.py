@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
+
+from msgspec import Struct
 
 from backends.model import Key
 from tui.actions.objects import name_of
@@ -32,8 +34,7 @@ _NO_CELLS: frozenset[int] = frozenset()
 _BARS = 8
 
 
-@dataclass(frozen=True, slots=True)
-class TableLook:
+class TableLook(Struct, frozen=True):
     """Drawing options."""
 
     focused: bool = False
@@ -349,7 +350,8 @@ class TableLayout:
             loud = self._loud.get(key)
             which = loud[0] if loud is not None and loud[1] > clock else _NO_CELLS
             lines: list[Painted] = [(line, "") for line in self._headings.get(index, ())]
-            lines.append((rows.first_line(block, bar, mark, name, view.loud, which), base))
+            usual = not current and mark is _NO_SPAN and not which
+            lines.append((block.usual if usual else rows.first_line(block, bar, mark, name, view.loud, which), base))
             for line in block.under if self._is_open(key) else ():
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines

@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
+import msgspec
+
 from backends.model import Changes, Key, Kind, Snapshot
 from tui.look.symbols import state
 from tui.places import Place
@@ -83,7 +85,7 @@ class World:
             empty=("No things yet.", "n makes one."),
             needs=frozenset({Kind.SERVICE}),
         )
-        return replace(spec, **fields)
+        return msgspec.structs.replace(spec, **fields)
 
 
 def touched(keys: Iterable[Key]) -> Changes:
