@@ -6,7 +6,6 @@ needs for a listing of a thousand containers.
 
 from __future__ import annotations
 
-import io
 import socket
 import struct
 import threading
@@ -143,7 +142,7 @@ class PartialAnswer:
         self.whole = False
         """True once its framing shows that it is complete."""
         self._head = b""
-        self._body = io.BytesIO()  # grows in place and is not copied at the end
+        self._body: list[bytes] = []
         self._size = 0
         self._begun = False
         self._chunks: Chunked | None = None
@@ -172,7 +171,8 @@ class PartialAnswer:
             except BadAnswer as error:
                 raise ValueError("no good answer") from error
             self.whole = self._chunks.ended
-        self._size += self._body.write(data)
+        self._body.append(data)
+        self._size += len(data)
         if self._size > _LARGEST:
             raise ValueError("the answer is too large")
         if self._length is not None:
@@ -183,7 +183,7 @@ class PartialAnswer:
         framed = self._chunks is not None or self._length is not None
         if not self._begun or (framed and not self.whole):
             raise ValueError("the answer is cut off")
-        return self._body.getvalue()
+        return b"".join(self._body)
 
     def _begin(self, head: bytes) -> None:
         self._begun = True

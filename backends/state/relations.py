@@ -83,12 +83,12 @@ class Relations:
 
     def short_name(self, name: str, task_id: str) -> str:
         """Returns ``service.slot`` for the name of a task's container, which ends with the ID of the task."""
-        if not task_id or not name.endswith(f".{task_id}"):
+        short, dot, last = name.rpartition(".")
+        if not (task_id and dot and last == task_id):
             return name
-        name = name[: -len(task_id) - 1]
-        head, _, tail = name.rpartition(".")
+        head, _, tail = short.rpartition(".")
         node = self.snapshot.nodes.get(tail)
-        return f"{head}.{node.name}" if node is not None else name
+        return f"{head}.{node.name}" if node is not None else short
 
     # -- containers -------------------------------------------------------------------------------------
 

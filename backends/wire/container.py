@@ -7,6 +7,8 @@ from collections.abc import Callable
 from functools import cache
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from backends.model import Attachment, Container, ContainerMount, PortBinding
 from backends.wire.lenient import Many, StrList, StrMap, Wire
 
@@ -158,9 +160,8 @@ def _ports(found: list[_Port], share: Callable[[str], str]) -> tuple[PortBinding
     )
 
 
-def _since(container: _Container, told: Status, now: float) -> float | None:
-    if told.age is not None:
-        return now - told.age
+def _created_only(container: _Container) -> float | None:
+    """Returns the time of creation of a container that was never started."""
     return float(container.Created) if container.State == "created" and container.Created else None
 
 
@@ -170,7 +171,7 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
     Raises ``BadAnswer`` where ``data`` is no listing.
     """
     share = cache(str)  # equal texts become one object; msgspec does that for the keys of labels
-    status = cache(parse)
+    status, state = cache(parse), cache(str.lower)
     result = []
     for c in _CONTAINERS.decode(data):
         if not c.Id or (c.Labels and HELPER in c.Labels):
@@ -179,25 +180,25 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
         health = told.health
         if c.Health is not None:  # since API 1.52
             health = c.Health.Status if c.Health.Status in _HEALTHS else ""
-        result.append(
-            Container(
-                id=c.Id,
-                name=container_name(c.Names),
-                node_id=node_id,
-                image=share(c.Image),
-                image_id=share(c.ImageID),
-                command=share(c.Command),
-                created=float(c.Created) if c.Created else None,
-                since=_since(c, told, now),
-                state=share(c.State.lower()) or "created",
-                health=share(health),
-                exit_code=told.exit_code,
-                status=share(c.Status),
-                labels=c.Labels or {},
-                ports=_ports(c.Ports, share) if c.Ports else (),
-                networks=attachments(c.NetworkSettings.Networks) if c.NetworkSettings else (),
-                network_mode=share(c.HostConfig.NetworkMode) if c.HostConfig else "",
-                mounts=mounts(c.Mounts) if c.Mounts else (),
-            )
+        # At most 15 keywords: Python passes more by way of a dict, which takes a fifth of the whole time.
+        one = Container(
+            id=c.Id,
+            name=container_name(c.Names),
+            node_id=node_id,
+            image=share(c.Image),
+            image_id=share(c.ImageID),
+            command=share(c.Command),
+            created=float(c.Created) if c.Created else None,
+            since=now - told.age if told.age is not None else _created_only(c),
+            state=state(c.State) or "created",
+            status=share(c.Status),
+            labels=c.Labels or {},
+            ports=_ports(c.Ports, share) if c.Ports else (),
+            networks=attachments(c.NetworkSettings.Networks) if c.NetworkSettings else (),
+            network_mode=share(c.HostConfig.NetworkMode) if c.HostConfig else "",
+            mounts=mounts(c.Mounts) if c.Mounts else (),
         )
+        if health or told.exit_code is not None:
+            one = replace(one, health=health, exit_code=told.exit_code)
+        result.append(one)
     return result

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Any
 
 from textual.geometry import Region
@@ -43,6 +44,7 @@ def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
     app._begin_update()
     app._driver.write("".join(moves) + "\x1b[1;1H")
     app._end_update()
+    time.sleep(0.0001)  # the writer thread gets the interpreter now, not behind the messages that the key caused
     return True
 
 
