@@ -141,6 +141,11 @@ class DnetApp(App[object], inherit_bindings=False):
         if self._driver is not None:
             self._driver.write(notice(text, os.environ))
 
+    async def on_load(self) -> None:
+        """Comes before the screen is made."""
+        if self._takeover is not None:
+            await self._takeover.catch_up(self.session.cluster)
+
     async def on_mount(self) -> None:
         """Begins to connect; the first frame shows that it does."""
         if self._problems:

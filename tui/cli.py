@@ -255,10 +255,14 @@ def _run(options: StartOptions) -> int:
         gc.disable()
         from tui.start.first_answers import first_answers
 
-        prefetch = first_answers(options)
+        answers = first_answers(options)
+        from tui.start.opening import Opening
+
+        opening = Opening(options, skeleton, answers)
+        opening.load()
         from tui.compose import run
 
-        return run(options, skeleton, prefetch)
+        return run(options, opening)
     except KeyboardInterrupt:
         return 130
     except UsageError as problem:

@@ -1,4 +1,4 @@
-"""The composition root: the only place that names concrete backends. Imported behind the skeleton frame."""
+"""The composition root: the only place that names concrete backends. Imported behind the first picture."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ from tui.frame.questions import QuestionDesk
 from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
 from tui.start.first_answers import first_kinds
+from tui.start.opening import Opening
+from tui.start.settings import banner_of, choice
 
 if TYPE_CHECKING:
     from backends.api import Cluster, Interest, Transport
@@ -29,7 +31,6 @@ if TYPE_CHECKING:
     from tui.config import AlarmSettings, Settings
     from tui.config_nodes import NodeMappings
     from tui.look.tokens import Choice
-    from tui.start.skeleton import Skeleton
 
 _log = logging.getLogger("dnet")
 
@@ -126,7 +127,7 @@ class Composition:
             cluster = self._swarm(spec, prefetch)
         except BackendError as error:
             return self._refused(spec.url, error)
-        marks = self._config.marks(spec)
+        banner = banner_of(spec, self._config, self._options)
         self._current = spec.context
         return Session(
             cluster=cluster,
@@ -134,12 +135,12 @@ class Composition:
             mappings=self.mappings,
             ways=cluster.ways,
             shown=prefetch.shown.set if prefetch is not None else None,
-            context=marks.label or spec.context,
+            context=banner.context,
             name=written(spec.context, spec.url),
             endpoint=spec.url,
-            mark=marks.mark,
+            mark=banner.mark,
             journal=Path(folders.state(), "journal.jsonl"),
-            readonly=self._config.refuses(self._options.readonly or marks.readonly),
+            readonly=banner.readonly,
         )
 
     def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None) -> SwarmCluster:
@@ -189,43 +190,21 @@ def _first_interest(view: str) -> Interest:
     return Interest(kinds=frozenset(Kind(kind) for kind in first_kinds(view)))
 
 
-def choice(theme: str, config: Settings, options: StartOptions) -> Choice:
-    """Theme and depth of colour: options first, then the configuration, then what the terminal says."""
-    from tui.look.tokens import detect
-
-    name = theme or options.theme or config.theme
-    color: str = config.color
-    if options.no_color:
-        color = "none"
-    elif name == "ansi":
-        color = "16"
-    return detect(os.environ, "auto" if name == "ansi" else name, color)
-
-
-def run(options: StartOptions, skeleton: Skeleton, prefetch: Prefetch | None) -> int:
+def run(options: StartOptions, opening: Opening) -> int:
     """Composes and runs the application; returns the exit code."""
-    from tui.config import keymap_of, load_here
+    from tui.config import keymap_of
 
     if options.scene:
         from backends.fake.scenario import SCENARIOS
 
         if options.scene not in SCENARIOS:
             raise UsageError(f"there is no scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
-    config, problems = load_here()
+    config, problems, skeleton = opening.config, opening.problems, opening.skeleton
     composition = Composition(options, config)
-    session, demo_if_none = composition.first(prefetch)
+    session, demo_if_none = composition.first(opening.answers[1] if opening.answers else None)
     unlogged = logfile.begin(options)
-
-    from tui.look.tokens import prepare, wants_ascii
-    from tui.places import Place
-    from tui.start.opening import Opening
-
-    chosen = choice("", config, options)
-    prepare(chosen, os.environ)  # before Textual is imported: it reads the environment then
-
-    start, ascii = Place(options.view or "overview"), wants_ascii(os.environ, "yes" if options.ascii else config.ascii)
-    opening = Opening(skeleton, session, start, chosen, ascii, config)
-    opening.load(prefetch, _first_interest(options.view).kinds)
+    if opening.error is not None:
+        _log.error("the first picture failed", exc_info=opening.error)
 
     from tui.app import DnetApp, Look
     from tui.ending import bound
@@ -240,19 +219,19 @@ def run(options: StartOptions, skeleton: Skeleton, prefetch: Prefetch | None) ->
     wrong += filter(None, [unlogged])
     for problem in wrong:
         _log.warning("configuration: %s", problem)
-    look = Look(choice=chosen, ascii=ascii, interval=_SLOW if config.slow_link else 1 / config.fps)
+    look = Look(choice=opening.choice, ascii=opening.ascii, interval=_SLOW if config.slow_link else 1 / config.fps)
     app = DnetApp(
         session,
         composition,
         keymap,
-        start=start,
+        start=opening.start,
         look=look,
         demo_if_none=demo_if_none,
         problems=_said(wrong),
         takeover=Takeover(opening),
     )
     ending = bound(app, skeleton, options)
-    opening.run(app.run_async(mouse=config.mouse))
+    app.run(mouse=config.mouse)
     ending.over()
     skeleton.left()
     if app.crash is not None:

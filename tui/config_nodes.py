@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import tempfile
 from collections.abc import Callable, Mapping, MutableMapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -103,8 +104,6 @@ def _replace(real: Path, text: str, shown: Path) -> None:
     try:
         real.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         mode = real.stat().st_mode & 0o7777 if real.exists() else 0o600
-        import tempfile
-
         descriptor, made = tempfile.mkstemp(prefix=f".{real.name}-", dir=real.parent)
         try:
             with os.fdopen(descriptor, "w", encoding="utf-8", newline="") as file:

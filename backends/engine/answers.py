@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 import msgspec
 from msgspec import Struct
 
-from backends.api import Json
 from backends.errors import (
     ApiError,
     BackendError,
@@ -22,6 +22,9 @@ from backends.errors import (
 )
 from backends.model import ClockOffset, Kind, Value
 from backends.wire import decode
+
+if TYPE_CHECKING:
+    from backends.api import Json
 
 #: Oldest API version that ``docker.APIClient`` of version 7 speaks.
 _OLDEST = (1, 24)

@@ -348,8 +348,10 @@ class SdkEngine:
         header, and the time of the request."""
         found = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
         small = found.take_small(path) if found is not None else None
+        known: _T | None = found.decoded.pop(path, None) if found is not None else None
         if found is not None and small is not None:
-            return decoded(self._counted(path, small), "", found.started)
+            self._counted(path, small)
+            return known or decoded(small, "", found.started)
         if (direct := self._direct) is not None:
             asked, name = self._clock(), path.partition("?")[0]
             self._counter.request("GET", path)

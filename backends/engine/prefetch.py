@@ -11,6 +11,7 @@ import struct
 import threading
 import time
 from collections.abc import Sequence
+from typing import Any
 
 from backends.engine.chunks import Chunked
 from backends.engine.front import Front, front_of
@@ -47,23 +48,31 @@ class Prefetch:
         """Set by the user interface once the answers are on the screen. Until then, or for :data:`REST` seconds, all
         other requests wait: they need the SDK, whose import on another thread would take half of the interpreter from
         the first picture. A missing or bad answer ends the wait."""
+        self.decoded: dict[str, Any] = {}
+        """Listings that were decoded for the first picture, by path: that is not done twice."""
         self._answers = answers
         self._lock = threading.Lock()
 
-    @property
-    def arrived(self) -> bool:
-        """True once every answer has come, or failed."""
-        return all(answer.done.is_set() for answer in self._answers.values())
+    def arrived(self, within: float) -> bool:
+        """Tells whether every answer has come, or failed, within so many seconds. Blocks."""
+        end = time.monotonic() + within
+        return all(answer.done.wait(end - time.monotonic()) for answer in self._answers.values())
+
+    def peek(self, path: str) -> bytes:
+        """Returns a body without taking it; empty without a good answer."""
+        return self._answers[path].body or b""
 
     def has(self, path: str) -> bool:
         """Tells whether ``path`` was requested and not taken yet."""
         return path in self._answers
 
     def take_small(self, path: str) -> bytes | None:
-        """Returns a body that has arrived and is small enough to decode without a thread, else ``None``. Never
+        """Returns a body that has arrived and needs no thread to decode it, else ``None``. Never
         blocks."""
         answer = self._answers.get(path)
-        if answer is None or not answer.done.is_set() or answer.body is None or len(answer.body) > SMALL:
+        if answer is None or not answer.done.is_set() or answer.body is None:
+            return None
+        if len(answer.body) > SMALL and path not in self.decoded:
             return None
         return self.take(path, 0.0)
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shutil
 import socket
 import stat
+import tempfile
 import time
 
 from backends.api import Transport
@@ -48,8 +50,6 @@ class PrivateDirectory:
     _swept = False
 
     def __init__(self) -> None:
-        import tempfile
-
         base = tempfile.gettempdir()
         if len(os.fsencode(base)) > MAX_SOCKET_PATH - 40:
             base = "/tmp"  # a deep TMPDIR would make every socket path in it too long
@@ -69,8 +69,6 @@ class PrivateDirectory:
 
     def remove(self) -> None:
         """Removes the folder with its contents; harmless when it is gone."""
-        import shutil
-
         shutil.rmtree(self.path, ignore_errors=True)
 
 

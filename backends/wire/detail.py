@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from backends.api import Json
+from typing import TYPE_CHECKING
+
 from backends.model import ContainerDetail, HealthProbe
 from backends.wire import rfc3339
 from backends.wire.container import EndpointSettings, Mount, attachments, mounts
 from backends.wire.lenient import StrList, StrMap, Wire, convert
+
+if TYPE_CHECKING:
+    from backends.api import Json
 
 
 class _Probe(Wire):

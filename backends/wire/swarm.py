@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import ssl
-
 from backends.model import Swarm
 from backends.wire import rfc3339
 from backends.wire.common import Version, seconds
@@ -57,6 +55,8 @@ def _expires(pem: str) -> float | None:
     """Returns the end of the root certificate; ``None`` where it cannot be read."""
     if not pem:
         return None
+    import ssl
+
     try:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(cadata=pem)
@@ -66,8 +66,9 @@ def _expires(pem: str) -> float | None:
         return None
 
 
-def swarm(data: bytes) -> Swarm:
-    """Decodes the swarm's settings without join tokens; raises ``BadAnswer``."""
+def swarm(data: bytes, certificate: bool = True) -> Swarm:
+    """Decodes the swarm's settings without join tokens; raises ``BadAnswer``. Reading the ``certificate`` takes
+    10 ms the first time."""
     s = _SWARM.decode(data)
     spec = s.Spec or _SwarmSpec()
     limit = spec.Orchestration.TaskHistoryRetentionLimit if spec.Orchestration else None
@@ -84,5 +85,5 @@ def swarm(data: bytes) -> Swarm:
         cert_expiry=seconds(spec.CAConfig.NodeCertExpiry) if spec.CAConfig else 0.0,
         autolock=bool(spec.EncryptionConfig and spec.EncryptionConfig.AutoLockManagers),
         root_rotation=s.RootRotationInProgress,
-        ca_expires=_expires(s.TLSInfo.TrustRoot if s.TLSInfo else ""),
+        ca_expires=_expires(s.TLSInfo.TrustRoot if s.TLSInfo and certificate else ""),
     )

@@ -19,17 +19,17 @@ MODULES = Path(__file__).with_name("first_picture_modules.txt")
 _PROGRAM = """
 import os, sys, time
 time.time = lambda now=time.time(): now
-from backends.engine import client, prefetch
+from backends.engine import prefetch
 from tui.start import opening
 from tui.cli import main
-prefetch.FRESH = client.REST = opening._PATIENCE = 600.0
+prefetch.FRESH = prefetch.REST = opening._GRACE = 600.0
 folder, load, write = sys.argv[1], opening.Opening.load, opening.write
-def until(name, also=lambda: True):
-    while not (os.path.exists(f"{folder}/{name}") and also()):
+def until(name):
+    while not os.path.exists(f"{folder}/{name}"):
         time.sleep(0.005)
-def late_load(self, answers, kinds):
-    until("draw", lambda: answers.arrived)
-    load(self, answers, kinds)
+def late_load(self):
+    until("draw")
+    load(self)
 def noting_write(text):
     with open(f"{folder}/modules", "w") as file:
         print(*sorted(sys.modules), file=file)
@@ -92,7 +92,17 @@ def test_exactly_these_modules_are_imported_for_it(tmp_path):
     assert [name for name in loaded if name.startswith(("tui", "backends"))] == MODULES.read_text().split()
     packages = {name.partition(".")[0] for name in loaded if not name.startswith("_")} - sys.stdlib_module_names
     assert packages - {"typing_extensions", "sitecustomize"} == {"backends", "tui", "msgspec", "rich"}
-    assert not {"rich.console", "rich.text", "http", "email", "statistics", "difflib", "argparse"} & set(loaded)
+    assert not {
+        "rich.console",
+        "rich.text",
+        "asyncio",
+        "logging",
+        "ssl",
+        "http",
+        "email",
+        "statistics",
+        "tempfile",
+    } & set(loaded)
 
 
 def test_text_from_outside_stays_text(tmp_path):

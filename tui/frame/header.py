@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec import Struct
 
 from backends.model import Kind, Link, LinkState
 from backends.state.health import quorum
 from tui.details.machines.reach import logins_waiting
 from tui.frame import states, tabs
-from tui.frame.session import Session
 from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Counts, by_class
 from tui.look.symbols import sym
@@ -17,9 +18,22 @@ from tui.text.ago import duration, plural
 from tui.text.bar import BarItem
 from tui.text.span import Line, Span, line
 
+if TYPE_CHECKING:
+    from tui.frame.session import Mark, Session
+
 #: From here on row 0 has words; below, it has signs and figures.
 ROOMY = 140
 _SIGNS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
+
+
+class Banner(Struct, frozen=True):
+    """The fields of a ``Session`` that row 0 shows, for the time before there is one."""
+
+    context: str
+    endpoint: str
+    mark: Mark
+    readonly: bool | str
+    demo: bool = False
 
 
 class Header(Struct, frozen=True):
@@ -31,7 +45,7 @@ class Header(Struct, frozen=True):
     """Style below it: ``on_prodbar`` in a context marked production."""
 
 
-def header(moment: Moment, session: Session, counts: Counts, width: int, *, events: str = "") -> Header:
+def header(moment: Moment, session: Session | Banner, counts: Counts, width: int, *, events: str = "") -> Header:
     """Row 0 at a width in cells. ``events`` is what the folded events strip would say, or empty."""
     roomy = width >= ROOMY
     gap = "   " if roomy else "  "
@@ -76,7 +90,7 @@ def _logins(moment: Moment, roomy: bool) -> list[BarItem]:
     return out
 
 
-def chips(session: Session, *, short: bool) -> list[Line]:
+def chips(session: Session | Banner, *, short: bool) -> list[Line]:
     """DEMO, PRODUCTION or STAGING, READ-ONLY, and whether that is for a configuration that is wrong, as far as they
     hold; each with a space behind it."""
     out: list[Line] = []
@@ -93,7 +107,7 @@ def chips(session: Session, *, short: bool) -> list[Line]:
     return out
 
 
-def standing(moment: Moment, session: Session, state: ScreenState) -> Line:
+def standing(moment: Moment, session: Session | Banner, state: ScreenState) -> Line:
     """The right end: live, stale since when, connecting for how long."""
     link = moment.snapshot.link
     match state:
@@ -115,7 +129,7 @@ def _since(moment: Moment, link: Link) -> str:
     return duration(int(max(0.0, moment.now - link.since)))
 
 
-def _trouble(moment: Moment, session: Session, state: ScreenState) -> Line:
+def _trouble(moment: Moment, session: Session | Banner, state: ScreenState) -> Line:
     link = moment.snapshot.link
     where = link.endpoint or session.endpoint
     fail = sym("fail")
@@ -143,7 +157,7 @@ def _ordinal(number: int) -> str:
     return f"{number}" + {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
 
 
-def _about(moment: Moment, session: Session, counts: Counts, roomy: bool) -> list[BarItem]:
+def _about(moment: Moment, session: Session | Banner, counts: Counts, roomy: bool) -> list[BarItem]:
     snapshot = moment.snapshot
     gap = "   " if roomy else "  "
     out = [BarItem(row, drop=4) for row in [_here(moment, roomy)] if row]

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import Enum
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
 from tui.frame import tabs, titles
-from tui.frame.session import Session
 from tui.look.symbols import sym
 from tui.tables.spec import Moment
 from tui.text.ago import clock, duration, plural
 from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
+
+if TYPE_CHECKING:
+    from tui.frame.session import Session
 
 
 class ScreenState(Enum):

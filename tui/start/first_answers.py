@@ -6,12 +6,14 @@ import os
 from pathlib import Path
 
 from backends import folders
-from backends.contexts import resolve
+from backends.contexts import EndpointSpec, resolve
 from backends.engine.listings import INFO, LISTINGS, SWARM, VERSION
 from backends.engine.prefetch import Prefetch, prefetch
 from backends.errors import BackendError
 from tui.cli import StartOptions
 
+#: An engine, and its answers on their way.
+FirstAnswers = tuple[EndpointSpec, Prefetch]
 #: Kinds that views are made of beside those that all need, where it is not the one they are named after; a test holds
 #: them together with the lists.
 _BESIDE = {
@@ -36,7 +38,7 @@ def first_kinds(view: str) -> set[str]:
     return {"node", "service", "network"} | (_BESIDE.get(view, {view.removesuffix("s")}) & LISTINGS.keys())
 
 
-def first_answers(options: StartOptions) -> Prefetch | None:
+def first_answers(options: StartOptions) -> FirstAnswers | None:
     """Asks the engine for what the start view is made of; ``None`` unless it is on a unix socket."""
     if options.demo or options.scene:
         return None
@@ -45,4 +47,4 @@ def first_answers(options: StartOptions) -> Prefetch | None:
     except BackendError:
         return None  # the session says why
     listings = [LISTINGS[kind] for kind in sorted(first_kinds(options.view))]
-    return prefetch(spec.path, [VERSION, INFO, SWARM, *listings]) if spec.scheme == "unix" else None
+    return (spec, prefetch(spec.path, [VERSION, INFO, SWARM, *listings])) if spec.scheme == "unix" else None

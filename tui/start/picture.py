@@ -11,9 +11,8 @@ from typing import Any
 from msgspec import Struct
 
 from tui.frame import states, titles
-from tui.frame.header import header, tab_items
+from tui.frame.header import Banner, header, tab_items
 from tui.frame.layout import WIDE, Area, Layout, joints, layout, list_areas, overview_areas
-from tui.frame.session import Session
 from tui.frame.tally import Tally
 from tui.look.tokens import Palette
 from tui.places import Place
@@ -35,12 +34,12 @@ class _Row(Struct, frozen=True):
 
 
 def first_picture(
-    spec: TableSpec[Any], place: Place, moment: Moment, session: Session, size: tuple[int, int], palette: Palette
+    spec: TableSpec[Any], place: Place, moment: Moment, banner: Banner, size: tuple[int, int], palette: Palette
 ) -> str:
     """The whole screen as a frame, as ``ScreenMemory.reduce`` takes it."""
     width, height = size
     shape = layout(width, height)
-    head = header(moment, session, Tally().count(moment.snapshot, moment.now), width)
+    head = header(moment, banner, Tally().count(moment.snapshot, moment.now), width)
     bars = [_Row(bar_line(place_items(head.left, head.right, width)), head.base)]
     if shape.tabs:
         bars.append(_Row(bar_line(place_items(tab_items(place.view, width), (), width)), "on_surf"))

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from textual.events import Event
 
+from backends.api import Cluster
 from tui.frame.driver import FrameDriver
 from tui.screens.painting import is_busy, paint_all
 from tui.start.opening import Opening
@@ -15,7 +17,7 @@ from tui.start.opening import Opening
 if TYPE_CHECKING:
     from tui.screens.main import MainScreen
 
-#: Looks at the screen, a millisecond apart, after which it counts as drawn whatever goes on.
+#: Looks, a millisecond apart, after which the takeover goes on without what it waits for.
 _LOOKS = 200
 
 
@@ -25,9 +27,16 @@ class Takeover:
 
     def __init__(self, opening: Opening) -> None:
         self._opening = opening
-        self.snapshot = opening.snapshot
+        self.snapshot, opening.snapshot = opening.snapshot, None  # not kept beyond the takeover
         self.keys: deque[Event] = deque()
         """Keys and pastes that wait for their turn."""
+
+    async def catch_up(self, cluster: Cluster) -> None:
+        """Starts the cluster, and waits until it knows what the first picture shows, or has a problem."""
+        if self.snapshot is not None:
+            await cluster.start()
+            kinds = self.snapshot.listed.keys()
+            await _until(lambda: bool(cluster.snapshot.link.problem) or kinds <= cluster.snapshot.listed.keys())
 
     def prepare(self, driver: FrameDriver) -> None:
         """Gives the driver the cells on the terminal and the input so far, before it starts."""
@@ -40,7 +49,7 @@ class Takeover:
         opening, driver = self._opening, self._driver
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = opening.skeleton.attributes
-        await _at_rest(screen)
+        await _until(lambda: not is_busy(screen))
         if screen.size != opening.size:
             driver.memory.forget()
         driver.reveal()
@@ -48,12 +57,12 @@ class Takeover:
         screen.typed_blind = opening.typed_blind
         while self.keys:
             screen.dnet.deliver(self.keys.popleft())
-            await _at_rest(screen)
+            await _until(lambda: not is_busy(screen))
         screen.typed_blind = False
 
 
-async def _at_rest(screen: MainScreen) -> None:
+async def _until(done: Callable[[], bool]) -> None:
     for _ in range(_LOOKS):
         await asyncio.sleep(0.001)
-        if not is_busy(screen):
+        if done():
             return

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from backends.api import EventLog
 from backends.model import Kind
 from tui.places import Place
 from tui.tables.spec import TableSpec
+
+if TYPE_CHECKING:
+    from backends.api import EventLog
 
 #: Module of ``tui.tables`` for each view; its list has the view's name there, in capitals.
 _MODULES = {

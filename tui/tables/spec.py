@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 import msgspec
 from msgspec import Struct
 
-from backends.api import Json
 from backends.model import Changes, Key, Kind, Snapshot
 from backends.model.load import Load
 from tui.places import Place
 from tui.text.span import Align, Cut, Line
 
 if TYPE_CHECKING:
+    from backends.api import Json
     from backends.ssh.questions import Question
     from backends.ssh.report import Reach
     from backends.traffic.flow import Traffic
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 R = TypeVar("R")
 #: A JSON object.
-Record = dict[str, Json]
+Record = dict[str, "Json"]
 #: Anything that orders: a string, a number, or a tuple of these.
 SortKey = str | float | int | tuple["SortKey", ...]
 

@@ -25,8 +25,9 @@ from backends.model import Container, Image, Kind, Network, Swarm, Value, Volume
 from backends.state.feed.agenda import Agenda
 from backends.state.feed.asks import Ask
 from backends.state.feed.clock import BREATH, Clock, within
-from backends.state.feed.engine_status import NO_ANSWER, NO_LEADER, EngineStatus
+from backends.state.feed.engine_status import EngineStatus
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS, Dirty, Inspected, Listing, ManagerTrouble, SwarmTold
+from backends.state.manager_problems import NO_ANSWER, NO_LEADER
 from backends.state.store import Store
 
 _log = logging.getLogger(__name__)

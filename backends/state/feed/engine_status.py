@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import re
-
 from backends.errors import WrongEngine
 from backends.model import ClockOffset, EngineInfo, Kind
 from backends.state.event_times import better
 from backends.state.feed.agenda import Agenda
 from backends.state.feed.clock import Clock
 from backends.state.fold.inputs import ClockChanged, ClockMeasured, Dirty, EngineTold, Input, ManagerTrouble
+from backends.state.manager_problems import plain_error, why_no_manager
 from backends.state.store import Store
 
 #: Seconds by which the first answers may be older than the session (``backends.engine.prefetch``).
@@ -21,15 +20,12 @@ _STEP = 1.0
 #: reports the same after this time.
 _BELIEVED_AFTER = 20.0
 STOPPING = "The engine is being stopped."
-NO_LEADER = "The swarm has no leader: too few managers are reachable to agree on anything."
-NO_ANSWER = "The swarm's managers do not answer in time."
 #: States in which an engine does not tell its node ID.
 _UNSURE = {
     "locked": ("is locked", "docker swarm unlock opens it."),
     "pending": ("is still joining the swarm", ""),
     "error": ("cannot take part in the swarm", "Its log says why."),
 }
-_RPC = re.compile(r"\brpc error: code = \w+ desc = ")
 
 
 class EngineStatus:
@@ -162,29 +158,9 @@ class EngineStatus:
             return []
         if manager and membership.error:
             self._agenda.trouble = True
-            return [ManagerTrouble(_plain(membership.error))]
+            return [ManagerTrouble(plain_error(membership.error))]
         if manager:
             # The error's absence is not yet an answer: while in trouble, the open question decides.
             return [] if self._agenda.trouble else [ManagerTrouble("")]
         self._agenda.trouble = False
-        return [ManagerTrouble(_why_no_manager(info))]
-
-
-def _plain(error: str) -> str:
-    """Words the lack of a leader like a refused question does."""
-    return NO_LEADER if "does not have a leader" in error else _RPC.sub("", error)
-
-
-def _why_no_manager(info: EngineInfo) -> str:
-    membership = info.swarm
-    match membership.state:
-        case "" | "inactive":
-            return "This engine is not part of a swarm."
-        case "locked":
-            return "This manager is locked: docker swarm unlock opens it."
-        case "pending":
-            return "This node is still joining the swarm."
-        case "error":
-            return _plain(membership.error) or "This node cannot take part in the swarm."
-    error = _plain(membership.error)
-    return error or "This node is a worker: it knows its own containers, not the swarm's services."
+        return [ManagerTrouble(why_no_manager(info))]

@@ -1,0 +1,32 @@
+"""Sentences for ``Snapshot.manager_problem``."""
+
+from __future__ import annotations
+
+import re
+
+from backends.model import EngineInfo
+
+NO_LEADER = "The swarm has no leader: too few managers are reachable to agree on anything."
+NO_ANSWER = "The swarm's managers do not answer in time."
+_RPC = re.compile(r"\brpc error: code = \w+ desc = ")
+
+
+def plain_error(error: str) -> str:
+    """Words the lack of a leader like a refused question does."""
+    return NO_LEADER if "does not have a leader" in error else _RPC.sub("", error)
+
+
+def why_no_manager(info: EngineInfo) -> str:
+    """Says why an engine that is no active manager does not tell of the swarm."""
+    membership = info.swarm
+    match membership.state:
+        case "" | "inactive":
+            return "This engine is not part of a swarm."
+        case "locked":
+            return "This manager is locked: docker swarm unlock opens it."
+        case "pending":
+            return "This node is still joining the swarm."
+        case "error":
+            return plain_error(membership.error) or "This node cannot take part in the swarm."
+    error = plain_error(membership.error)
+    return error or "This node is a worker: it knows its own containers, not the swarm's services."
