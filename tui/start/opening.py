@@ -73,7 +73,7 @@ class Opening:
     def _show(self, engine: EndpointSpec, answers: Prefetch) -> None:
         config, place = self.config, self.start
         kinds = map(Kind, first_kinds(place.view))
-        snapshot = first_snapshot(answers, engine.url, kinds, certificate=place.view in ("overview", "nodes"))
+        snapshot = first_snapshot(answers, engine.url, kinds, certificate=place.view == "overview")
         self.size = width, height = terminal_size()
         if snapshot is None or width < _SMALLEST[0] or height < _SMALLEST[1]:
             return
