@@ -279,7 +279,8 @@ class Interest:
     load: bool = False
     """Whether CPU, memory, network and disk are on screen."""
     kept: frozenset[str] = frozenset()
-    """Containers and nodes, by their names in ``NodeLoad``, whose load is remembered for longer."""
+    """Containers and nodes on screen, by their names in ``NodeLoad``. Their load is remembered for longer, and they are
+    asked for first where not all can be."""
     all_load: bool = False
     """Whether a script waits for the load of every container, however dear that is."""
     traffic: bool = False

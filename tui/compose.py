@@ -1,4 +1,4 @@
-"""The composition root: the only place that names concrete backends. Imported behind the first picture."""
+"""The composition root: makes sessions of concrete backends, and runs the app. Imported behind the first picture."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tui.cli import StartOptions, UsageError
 from tui.frame.questions import QuestionDesk
 from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
-from tui.start.first_answers import first_kinds
+from tui.start.first_answers import FirstAnswers, first_kinds
 from tui.start.opening import Opening
 from tui.start.settings import banner_of, choice
 
@@ -65,17 +65,19 @@ class Composition:
         demo = self._options.demo or self._options.scene
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
-    def first(self, prefetch: Prefetch | None = None) -> tuple[Session, bool]:
+    def first(self, answers: FirstAnswers | None = None) -> tuple[Session, bool]:
         """The session to start with, and whether the demo should take its place if no engine answers."""
         options = self._options
         if options.demo or options.scene:
             return self.demo(), False
+        if answers is not None:
+            return self._session(*answers), options.demo_if_none
         try:
             spec = resolve(options.host or None, options.context or None, os.environ, self._home)
         except BackendError as error:
             name = options.host or options.context or os.environ.get("DOCKER_HOST", "") or "the engine"
             return self._refused(name, error), options.demo_if_none
-        return self._session(spec, prefetch), options.demo_if_none
+        return self._session(spec, None), options.demo_if_none
 
     @property
     def tools_image(self) -> str:
@@ -201,7 +203,7 @@ def run(options: StartOptions, opening: Opening) -> int:
             raise UsageError(f"there is no scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
     config, problems, skeleton = opening.config, opening.problems, opening.skeleton
     composition = Composition(options, config)
-    session, demo_if_none = composition.first(opening.answers[1] if opening.answers else None)
+    session, demo_if_none = composition.first(opening.answers)
     unlogged = logfile.begin(options)
     if opening.error is not None:
         _log.error("the first picture failed", exc_info=opening.error)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -234,3 +234,12 @@ def offset(said: float | None, date: str, asked: float, answered: float) -> Cloc
         return measured(parsedate_to_datetime(date).timestamp(), asked, answered, _HEADER_GRAIN)
     except (ValueError, OverflowError, OSError):
         return None
+
+
+#: Error for a stream that ``is_packed``.
+PACKED_STREAM = "A proxy before the engine compresses its streams, which was not asked for."
+
+
+def is_packed(headers: Mapping[str, str]) -> bool:
+    """Tells whether a proxy has compressed an answer, unasked."""
+    return headers.get("content-encoding", "identity").lower() != "identity"

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlencode
 
-from backends.engine.answers import Answer, message_of, refusal, too_late
+from backends.engine.answers import PACKED_STREAM, Answer, is_packed, message_of, refusal, too_late
 from backends.engine.counter import Counter
 from backends.engine.front import Front
 from backends.engine.limits import Deadline
@@ -104,8 +104,8 @@ class HttpSession:
         with _translated(what, limit):
             response = self._send(method, path, limit, params, headers=headers)
             if response.status < 300:
-                if _packed(response):
-                    raise BadAnswer("A proxy before the engine compresses its streams, which was not asked for.")
+                if is_packed(response.headers):
+                    raise BadAnswer(PACKED_STREAM)
                 return ResponseStream(response)
             with response:
                 content = _read_all(response, self._deadline(limit), what)
@@ -178,7 +178,7 @@ def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> byte
     """Reads the body with one deadline for all of it, not counting the time in which it arrives: the read limit of
     the socket starts anew with every byte."""
     parts: list[bytes] = []
-    connection, packed = _socket_of(response), _packed(response)
+    connection, packed = _socket_of(response), is_packed(response.headers)
     while True:
         left = deadline.left
         if left <= 0:
@@ -189,11 +189,6 @@ def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> byte
         if not data:
             return b"".join(parts)
         parts.append(data)
-
-
-def _packed(response: BaseHTTPResponse) -> bool:
-    """Tells whether a proxy has compressed the answer, unasked."""
-    return response.headers.get("Content-Encoding", "identity").lower() != "identity"
 
 
 def _socket_of(response: BaseHTTPResponse) -> socket.socket | None:

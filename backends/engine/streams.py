@@ -165,9 +165,12 @@ _P = TypeVar("_P", covariant=True)
 _PARTING = 1.0
 #: Minimum seconds between two batches: a thousand pieces a second need not wake their reader a hundred times.
 GATHER = 0.03
-#: Seconds between two reads of events that never stop, once ``_EAGER`` seconds of such rests were skipped: an engine
-#: sends each by itself, and waking for it costs more than decoding it. Longer after ``_FLOOD`` bytes in one go.
-REST, FLOOD_REST, _EAGER, _FLOOD = 0.05, 0.2, 1.5, 20_000
+#: Seconds between two reads of events that never stop: waking for each costs more than decoding it.
+REST = 0.05
+#: The same after so many bytes in one go.
+FLOOD_REST, _FLOOD_BYTES = 0.2, 20_000
+#: Seconds of such rests that are skipped first, so that a short burst is read at once.
+_EAGER = 1.5
 #: Bytes that may have filled a socket (on macOS), and the seconds in which the engine then sends what it held back.
 _FULL, _REFILL = 8_000, 0.004
 #: Bytes after which other streams get their turn.
@@ -193,7 +196,9 @@ class Rest:
         if size >= _FULL:
             self.until = now + _REFILL
         else:
-            self.until = self._owed = max(self._owed, now - _EAGER) + (FLOOD_REST if self._size >= _FLOOD else REST)
+            self.until = self._owed = max(self._owed, now - _EAGER) + (
+                FLOOD_REST if self._size >= _FLOOD_BYTES else REST
+            )
             self._size = 0
 
 

@@ -1,7 +1,7 @@
 """Reads of an engine straight on the channels to its forwarded socket.
 
 Through the relay each takes a thread, a local connection and the SDK: with hundreds of nodes that costs more than SSH
-itself. Writes, logs and commands go that way, and all requests where a command speaks for the engine.
+itself. Writes, logs and commands keep the relay, as do all requests where a command speaks for the engine.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import zlib
 from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING
 
-from backends.engine.answers import Answer, head_of, message_of, refusal, too_late
+from backends.engine.answers import PACKED_STREAM, Answer, head_of, is_packed, message_of, refusal, too_late
 from backends.engine.chunks import Chunked
 from backends.engine.counter import Counter
 from backends.engine.limits import Deadline
@@ -101,7 +101,7 @@ class _Connection(ChannelSession):
         if status not in (204, 304):
             await self.body(headers, parts.append, counter)
         body = b"".join(parts)
-        if _packed(headers):
+        if is_packed(headers):
             body = zlib.decompress(body, zlib.MAX_WBITS | 32)  # gzip or deflate
         if status >= 300:
             raise refusal(status, message_of(body))
@@ -148,8 +148,8 @@ class Direct:
                 status, headers = await connection.ask(request, counter)
                 if status >= 300:
                     await connection.whole(status, headers, counter)
-                if _packed(headers):
-                    raise BadAnswer("A proxy before the engine compresses its streams, which was not asked for.")
+                if is_packed(headers):
+                    raise BadAnswer(PACKED_STREAM)
             except BaseException:
                 connection.close()
                 raise
@@ -192,11 +192,6 @@ def _abandon(opening: asyncio.Task[_Connection]) -> None:
     """Closes a channel that nobody waits for any more; cancelled halfway, it would stay open for ever."""
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()
-
-
-def _packed(headers: dict[str, str]) -> bool:
-    """Tells whether a proxy has compressed the answer, unasked."""
-    return headers.get("content-encoding", "identity").lower() != "identity"
 
 
 @contextlib.asynccontextmanager

@@ -190,7 +190,7 @@ class Relations:
     @property
     def fullness(self) -> Mapping[str, float]:
         """Estimated part of its addresses that is used, by ID of each network with an IPv4 subnet. It tells for which
-        of a thousand networks ``addresses`` is worth its time."""
+        of a thousand networks ``addresses`` is worth its time. On a worker it lacks the containers of tasks."""
         s = self.snapshot
 
         def build() -> dict[str, float]:

@@ -196,7 +196,9 @@ def service_health(
 def _settles(slots: Sequence[SlotHealth], now: float) -> float | None:
     """Returns the time at which the last replica that failed repeatedly counts as recovered; ``None`` where none is
     settling."""
-    starts = (s.current.since for s in slots if s.failures > 1 and s.current and s.current.state == "running")
+    # Also of a task that did not run yet when it was read: newer counts say that it does.
+    again = (s.current for s in slots if s.failures > 1 and s.current)
+    starts = (task.since for task in again if task.state == "running" or _meant(task))
     ends = [at + SETTLING for at in starts if at is not None and now < at + SETTLING]
     return max(ends, default=None)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
-from itertools import chain, filterfalse, islice
+from itertools import filterfalse, islice
 from typing import Any
 
 from backends.api import Engine
@@ -48,12 +48,12 @@ async def reports(
             except (ApiError, TimedOut) as error:
                 return error  # it has just ended, or hangs; an engine that is gone ends it all
 
-    async def read(names: Sequence[str], running: Mapping[str, str], pause: float) -> LoadReport:
+    async def read(names: Sequence[str], running: Mapping[str, str], pause: float, again: bool = False) -> LoadReport:
         began = loop.time()
         answers = await asyncio.gather(*[one(running[name]) for name in names])
         changed = {name: one for name, one in zip(names, answers, strict=True) if isinstance(one, Counters)}
         failed = [one for one in answers if isinstance(one, BackendError) and not isinstance(one, NotFound)]
-        if failed and not changed:
+        if failed and not changed and not again:
             raise failed[-1]
         gone = [name for name in known if name not in running] + [name for name in names if name not in changed]
         for name in (*gone, *names):
@@ -67,9 +67,9 @@ async def reports(
         running = {box.id[:ID_LENGTH]: box.id for box in containers()}
         names = list(running)
         if seen is not None and len(names) > ALL:
-            turns = chain(filterfalse(known.__contains__, running), filter(running.__contains__, known))
-            names = [name for name in seen if name in running][:ALL]
-            names += islice(filterfalse(seen.__contains__, turns), _TURN)
+            by_turn = [*filterfalse(known.__contains__, running), *filter(running.__contains__, known)]
+            names = [name for name in by_turn if name in seen][:ALL]
+            names += islice(filterfalse(seen.__contains__, by_turn), _TURN)
         parted, first = len(names) < len(running), not known
         new = [name for name in names if name not in known] if parted or first else []
         pause = max(every(), (len(names) + parted * len(new)) * _PRICE / _SHARE)
@@ -77,7 +77,7 @@ async def reports(
         yield await read(names, running, pause)
         if new or first:
             await asyncio.sleep(max(0.0, began + _SECOND - loop.time()))
-            yield await read(new, running, pause)
+            yield await read(new, running, pause, again=True)
         while (left := owed - loop.time()) > 0:
             await asyncio.sleep(min(left, _SECOND) if parted else left)
             # Who scrolls does not wait for the round, as long as the budget is not overdrawn by more than a burst.

@@ -18,6 +18,7 @@ from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import RUNNING, Changes, EngineInfo, LinkState
 from backends.model.load import Load, NodeLoad
 from backends.state.load import read_nodes
+from backends.state.relations import relations
 from backends.traffic.book import TrafficBook
 from backends.traffic.names import OutsideNames
 from backends.watcher.history import LoadHistory
@@ -76,8 +77,7 @@ class Watchers:
         self._loop = asyncio.get_running_loop()
         self.history, self.traffic = LoadHistory(), TrafficBook(OutsideNames(name_of, self._named))
         self._wanted = Wanted()
-        self._shown: frozenset[str] | None = frozenset()
-        """Containers whose figures are on screen; ``None`` where those of all are waited for."""
+        self._on_screen = Interest()
         self._told = asyncio.Event()
         """Set, and replaced by a new one, when ``_wanted`` changes."""
         self._linked = asyncio.Event()
@@ -104,7 +104,7 @@ class Watchers:
             processes=interest.processes[:ID_LENGTH],
         )
         self.history.keep(interest.kept)
-        self._shown = None if interest.all_load else interest.kept
+        self._on_screen = interest
         if wanted.traffic and not self._wanted.traffic:
             self.traffic.resume(time.time())
         if wanted != self._wanted:
@@ -180,6 +180,12 @@ class Watchers:
                 async with asyncio.timeout(pause):
                     while self._link_of(node_id) is link:
                         await self._linked.wait()
+
+    def _shown(self) -> set[str] | None:
+        """Containers whose figures are on screen, also within those of a service; ``None`` where all are wanted."""
+        interest, known = self._on_screen, relations(self._store.snapshot)
+        ids = [one.id for service in interest.services for one in known.containers_of(service)]
+        return None if interest.all_load else {id[:ID_LENGTH] for id in (*ids, interest.processes)} | interest.kept
 
     def _link_of(self, node_id: str) -> LinkState | None:
         link = self._store.snapshot.links.get(node_id)
@@ -262,7 +268,7 @@ class Watchers:
             ],
             lambda: self._wanted.load,
             info.memory if info is not None else 0,
-            lambda: self._shown,
+            self._shown,
         )
 
     def _info(self, node_id: str) -> EngineInfo | None:

@@ -104,7 +104,7 @@ async def main():
     async with FakeServer("quiet") as server:
         options = parse(["-H", f"unix://{{server.socket_path}}", "--view", "containers"])
         composition = Composition(options, Settings())
-        session, _ = composition.first(first_answers(options)[1])
+        session, _ = composition.first(first_answers(options))
         told = session.shown
         def shown():
             seen.append(sorted(HEAVY & {{name.partition(".")[0] for name in sys.modules}}))

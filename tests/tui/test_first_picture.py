@@ -134,3 +134,10 @@ def test_another_size_meanwhile_is_painted_whole(tmp_path):
         (tmp_path / "load").touch()
         assert program.when(lambda data: b"? help" in screen(data).encode(), offset=offset)
         assert screen(program.since(offset)).startswith(" dnet")
+
+
+def test_the_palette_has_searched_before_enter_counts(tmp_path):
+    with drawn(tmp_path, "quiet") as program:
+        program.send(b"\x10whoami\r")
+        (tmp_path / "load").touch()
+        shows(program, "› edge_whoami")

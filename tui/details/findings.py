@@ -10,6 +10,7 @@ from tui.details.container import container_detail
 from tui.details.network.network import network_detail
 from tui.details.node import node_detail
 from tui.details.service import service_detail
+from tui.frame.interest import MOST, unread
 from tui.look.symbols import judged
 from tui.places import Place
 from tui.tables.spec import Column, Detail, Moment, TableSpec
@@ -140,8 +141,13 @@ def _detail(row: FindingRow, moment: Moment, cells: int) -> Detail:
 
 
 def _little_known(moment: Moment) -> tuple[str, str] | None:
-    """Text for a worker: it cannot tell how the other nodes are."""
+    """Text while tasks are still to be read, and for a worker: it cannot tell how the other nodes are."""
     snapshot = moment.snapshot
+    due = (snapshot.services[id] for id in unread(snapshot))
+    if any(
+        one.desired and not one.is_job and (one.running < one.desired or len(snapshot.services) <= MOST) for one in due
+    ):
+        return "Checking…", "The tasks of the services are being read."
     if not snapshot.in_swarm or snapshot.is_manager:
         return None
     why = "The rest of the swarm is visible from a manager only."

@@ -59,9 +59,9 @@ def paint_all(screen: Screen[None]) -> None:
     screen.app._display(screen, screen._compositor.render_update(full=True))
 
 
-def is_busy(screen: Screen[None]) -> bool:
-    """Tells whether something is still to be mounted, told or laid out."""
+def is_busy(screen: Screen[Any]) -> bool:
+    """Tells whether something is still to be mounted, told, laid out or searched."""
     widgets = screen.walk_children(Widget, with_self=True)
-    return bool(screen.app.message_queue_size or screen._callbacks) or any(
+    return bool(screen.app.message_queue_size or screen._callbacks or screen.app.workers) or any(
         not widget.is_mounted or widget.message_queue_size or widget._layout_required for widget in widgets
     )

@@ -47,7 +47,7 @@ def first_picture(
     areas, panes = _page(spec, place, moment, shape, width, height - top - 1)
     # Of two panes with a row in one place the later is seen: the Overview's rule lies over the head of its list.
     rows = {(y, 0): (row, width) for y, row in enumerate(bars)}
-    rows[height - 1, 0] = (_Row(((" loading; keys count already", "muted"),), "on_surf"), width)
+    rows[height - 1, 0] = (_Row(((" loading; you can type already", "muted"),), "on_surf"), width)
     for name, area in sorted(areas.items(), key=lambda pane: pane[0] == "rule"):
         filled = iter(panes.get(name, ()))
         rows |= {(top + area.y + y, area.x): (next(filled, _Row()), area.width) for y in range(area.height)}

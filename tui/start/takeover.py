@@ -49,16 +49,18 @@ class Takeover:
         opening, driver = self._opening, self._driver
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = opening.skeleton.attributes
-        await _until(lambda: not is_busy(screen))
+        await _until(lambda: not is_busy(screen.app.screen))
         if screen.size != opening.size:
             driver.memory.forget()
         driver.reveal()
         paint_all(screen)
-        screen.typed_blind = opening.typed_blind
-        while self.keys:
+        screen.typed_blind = opening.typed_blind or self.snapshot is None
+        for _ in range(len(self.keys)):
             screen.dnet.deliver(self.keys.popleft())
-            await _until(lambda: not is_busy(screen))
+            await _until(lambda: not is_busy(screen.app.screen))
         screen.typed_blind = False
+        while self.keys:  # typed at the app's own picture; waiting for each, a held key would never let this end
+            screen.dnet.deliver(self.keys.popleft())
 
 
 async def _until(done: Callable[[], bool]) -> None:

@@ -26,8 +26,6 @@ from tui.tables.unasked import asked_note, unasked_rows
 from tui.text.ago import age, stamp
 from tui.text.span import Line
 
-_KIND = Kind.CONTAINER
-
 
 class ContainerRow(Value, frozen=True, kw_only=True):
     """Container with its short name (``web.2``)."""
@@ -38,7 +36,7 @@ class ContainerRow(Value, frozen=True, kw_only=True):
     @property
     def key(self) -> Key:
         """The container's."""
-        return tuple.__new__(Key, (_KIND, self.container.id))  # as ``Key()``, in half of its time
+        return self.container.key
 
 
 def _containers(snapshot: Snapshot, place: Place) -> Iterable[Container]:
@@ -62,7 +60,7 @@ def _make(container: Container, snapshot: Snapshot) -> ContainerRow:
 
 
 def _rows(snapshot: Snapshot, place: Place) -> Iterable[ContainerRow]:
-    return [ContainerRow(container=c, name=container_name(c, snapshot)) for c in _containers(snapshot, place)]
+    return [_make(c, snapshot) for c in _containers(snapshot, place)]
 
 
 def _inside(container: Container, snapshot: Snapshot, place: Place) -> bool:

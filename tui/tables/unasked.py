@@ -60,7 +60,9 @@ def unasked_rows(moment: Moment, place: Place, kind: Kind, cells: int) -> Sequen
         out.append(_fitted(((words, "muted"),), ((moment.hint("2"), "strong bold"), (" lists them", "muted")), cells))
     if never:
         names = ", ".join(sorted(never)[:MOST]) + (f" and {len(never) - MOST} more" if len(never) > MOST else "")
-        out.append(cut_line((("? ", "muted"), (f"not asked: {names}", "muted")), cells))
+        out.append(
+            cut_line((("? ", "muted"), (f"not asked{' yet' if moment.reaching else ''}: {names}", "muted")), cells)
+        )
     return out
 
 

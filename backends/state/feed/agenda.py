@@ -16,13 +16,13 @@ from backends.state.feed.asks import (
     DEBOUNCE,
     EACH,
     GAP,
+    GAP_FACTOR,
     IN_FLOOD,
     MOST_IDS,
     NEVER,
     PROBE_FIRST,
     PROBE_LAST,
     REPAIR,
-    REST,
     ROLE,
     TASKS,
     TYPICAL,
@@ -174,7 +174,7 @@ class Agenda:
             if kind.busy or not self._wanted(name):
                 continue
             crowded = len(kind.dirty) > CROWD and not kind.again
-            floor = max(kind.asked + max(CROWDED_GAP if crowded else GAP, REST * kind.took), kind.not_before)
+            floor = max(kind.asked + max(CROWDED_GAP if crowded else GAP, GAP_FACTOR * kind.took), kind.not_before)
             if floor > now + _SLACK and (crowded or (name is Kind.TASK and self.tasks.crowded)):
                 found.append((floor, Ask(name)))  # what exactly is asked is worked out when it is time
                 continue

@@ -204,12 +204,15 @@ class Asker:
         kind, count = listing.kind, len(listing.items)
         parted = listing.complete and kind is not Kind.TASK and kind in self._store.snapshot.listed
         changed: list[str] = []
-        for first, last in pairwise((0, *range(_PART, count if parted else 0, _PART), None)):
-            folded = self._store.apply([replace(listing, first=first, last=last)])
+        node_id = self.status.node_id
+        for start, stop in pairwise((0, *range(_PART, count if parted else 0, _PART), None)):
+            folded = self._store.apply([replace(listing, start=start, stop=stop)])
             self._agenda.mark(folded.dirty, folded.snapshot, self._clock.monotonic())
             changed += [key.id for key in folded.changes.keys if key.kind is kind]
-            if last is not None:
+            if stop is not None:
                 await self._clock.sleep(BREATH)
+            if self.status.node_id != node_id:
+                break  # it has left the swarm meanwhile, or joined one: the rest is of the past
         return changed
 
     def _lost_swarm(self, items: Sequence[Value]) -> bool:

@@ -22,7 +22,7 @@ CROWDED_GAP, CROWD = 2.0, 50
 #: or for the next whole listing.
 IN_FLOOD = 10
 #: ``GAP`` as a multiple of the last answer's duration: a slow connection has room for others, too.
-REST = 3.0
+GAP_FACTOR = 3.0
 #: Seconds between the first event that makes something dirty and the request, so that one request serves many.
 DEBOUNCE = 0.15
 #: Maximum of IDs in one filtered request, some 70 kB of a header; an engine takes 1 MB (Go's

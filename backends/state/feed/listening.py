@@ -22,9 +22,9 @@ from backends.state.wording import duration
 #: Seconds between two folds of events; a single event is folded at once. After ``MANY`` in one go the next are gathered
 #: for longer, since each fold copies the maps that it changes.
 BATCH, LARGE_BATCH, MANY = 0.05, 0.1, 20
-#: After ``FLOOD`` such folds in a row, events are gathered for ``FLOOD_BATCH`` seconds; ``MOST`` are folded at
+#: After ``FLOOD_FOLDS`` such folds in a row, events are gathered for ``FLOOD_BATCH`` seconds; ``MOST`` are folded at
 #: once, since keys wait meanwhile.
-FLOOD, FLOOD_BATCH, MOST = 10, 0.5, 800
+FLOOD_FOLDS, FLOOD_BATCH, MOST = 10, 0.5, 800
 #: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
 HISTORY = 3600.0
 #: Seconds by which a replay begins before the newest known event: an engine stops its replay at the first older event,
@@ -122,7 +122,7 @@ class Listener:
                     self._status.heard()
                     self._waiting += batch
                     self._alarm.ring()
-                    if self._crowded > FLOOD and MANY <= len(batch) < 2 * MOST:
+                    if self._crowded > FLOOD_FOLDS and MANY <= len(batch) < 2 * MOST:
                         await self._clock.sleep(FLOOD_BATCH)
             finally:
                 self._before = self._status.engine_time()
@@ -136,7 +136,7 @@ class Listener:
             else:
                 await self._alarm.wait(None)
             # The same number a second counts as many, however long they were gathered.
-            many = MANY * (FLOOD_BATCH / LARGE_BATCH if self._crowded > FLOOD else 1)
+            many = MANY * (FLOOD_BATCH / LARGE_BATCH if self._crowded > FLOOD_FOLDS else 1)
             self._crowded = self._crowded + 1 if len(self._waiting) >= many else 0
             for _ in range(len(self._waiting) // MOST):
                 self.flush(MOST)

@@ -14,7 +14,7 @@ MOST_SERVICES = 50
 #: Maximum of services that are followed closely; others are read once.
 MOST_HOT = 100
 #: Number of changed services up to which all are read at once; more are read at a measured pace.
-CROWD = 10
+MANY_SERVICES = 10
 #: Seconds for which a service's tasks are followed closely after a change.
 ROLLOUT = 15.0
 #: Seconds within which polls that fall due are made together.
@@ -39,7 +39,7 @@ class TaskPolls:
     @property
     def crowded(self) -> bool:
         """True while more services have changed than are read at once."""
-        return len(self._asked_for) > CROWD
+        return len(self._asked_for) > MANY_SERVICES
 
     def happened(self, services: Iterable[str], now: float) -> None:
         """Notes a change of these services: their tasks are read soon, and often for a while."""
@@ -78,7 +78,7 @@ class TaskPolls:
                 when[id] = read.get(id, NEVER) + min(share.longest, pace * patience)
         # A few changed services are read at once; many that change all the time, at the pace of a rollout.
         if self.crowded:
-            most = CROWD if flood else min(MOST_SERVICES, len(self._asked_for))
+            most = MANY_SERVICES if flood else min(MOST_SERVICES, len(self._asked_for))
             hold = self._crowd_asked + self.pace(most, TASKS_HOT)
             when = {id: at for id, at in when.items() if id not in self._asked_for}
             longest = islice(filter(services.__contains__, self._asked_for), most)
@@ -152,4 +152,4 @@ def _short(service: Service) -> bool:
     return service.has_counts and service.running < wanted
 
 
-_SHORT: Grouping[Service] = Grouping(lambda one: ("",) if _short(one) else (), id)
+_SHORT: Grouping[Service] = Grouping(lambda one: ("",) if _short(one) else (), id)  # in any order

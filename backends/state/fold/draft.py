@@ -80,6 +80,7 @@ _STACKED = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET})
 FORGOTTEN = 600.0
 #: ``Snapshot.as_of`` is searched for such objects whenever it has grown by so many.
 _SWEEP = 1024
+#: The builtin ``id`` stands for any order.
 _BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,), id) for kind in LOCAL_KINDS}
 
 

@@ -50,8 +50,8 @@ class Listing(Struct, frozen=True):
     """``None`` for a whole listing."""
     authority: bool = True
     """True if the engine can speak for the whole swarm: a manager with quorum."""
-    first: int = 0
-    last: int | None = None
+    start: int = 0
+    stop: int | None = None
     """Slice of a whole listing's items that is folded now. What it lacks is dropped with the slice that has no end."""
 
     @property

@@ -52,7 +52,7 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
     if before is not None and before > at:
         return
     known, as_of = draft.all(kind), draft.field("as_of")
-    items = listing.items[listing.first : listing.last]
+    items = listing.items[listing.start : listing.stop]
     if known:
         for item in items:
             _take(draft, listing, item)
@@ -60,7 +60,7 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
         # The first listing of a kind may have ten thousand objects, and there is nothing to compare them with.
         later = {key.id for key, told in as_of.items() if told > at and key.kind is kind}
         draft.fill(kind, [item for item in items if _id(item) not in later] if later else items)
-    if listing.last is not None:
+    if listing.stop is not None:
         return
     present = set(map(_id, listing.items))
     maybe: Iterable[str] = known

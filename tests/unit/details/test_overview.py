@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import msgspec
 import pytest
 
@@ -127,3 +129,9 @@ def test_without_quorum_it_says_what_is_needed() -> None:
 
 def test_before_the_engine_answered_there_is_nothing() -> None:
     assert overview(moment(Snapshot()), 160, 26) == ()
+
+
+def test_nothing_is_called_well_before_the_tasks_were_read() -> None:
+    read = world()
+    assert FINDINGS.empty_here(moment(replace(read, tasks={}, tasks_of={}, listed={})))[0] == "Checking…"
+    assert FINDINGS.empty_here(moment(read)) is None

@@ -9,7 +9,7 @@ from msgspec.structs import replace as msgspec_replace
 
 from backends.model import Service, Snapshot
 from backends.state.feed.asks import DEBOUNCE, worth_all
-from backends.state.feed.task_polls import CROWD, TaskPolls
+from backends.state.feed.task_polls import MANY_SERVICES, TaskPolls
 
 
 def snapshot(count: int, **fields: Any) -> Snapshot:
@@ -74,7 +74,7 @@ def test_a_flood_of_updates_is_followed_at_a_pace() -> None:
         now = max(now, when)
         polls.asked(services, now)
         asked |= set(services)
-    assert len(polls._asked_for) <= CROWD
+    assert len(polls._asked_for) <= MANY_SERVICES
 
 
 def test_who_is_short_is_looked_for_once_a_state() -> None:

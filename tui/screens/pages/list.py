@@ -187,7 +187,8 @@ class ListPage(Page):
         key = self.table.cursor_key
         small = self.shape.detail_height and self.ui.detail_size == "normal"
         lines = found.compact if small and found.compact else found.lines
-        self.detail.show(lines, keep=key == self.shown_key, stale=self.stale)
+        # Before it has its place, the lines would be seen for a moment at a width of ten cells.
+        self.detail.show(lines if self.detail.text_width else (), keep=key == self.shown_key, stale=self.stale)
         self.shown, self.shown_key = found, key
 
     def _nothing(self) -> tuple[Line, ...]:
