@@ -346,6 +346,12 @@ async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> st
     found = output.strip().rpartition("/")[2]
     if code == 0 and found in SHELLS:
         return found
+    if "chdir to cwd" in output:
+        raise BackendError(
+            "Nothing can be started in this container: its working folder is gone, or may not be entered.",
+            hint="dnet-tui exec --workdir / starts elsewhere.",
+            original=output,
+        )
     for name in SHELLS:
         code, _ = await _probe(engine, container_id, (name, "-c", "exit 0"), user)
         if code == 0:

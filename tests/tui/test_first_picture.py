@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import signal
 import sys
 from pathlib import Path
 
@@ -141,3 +142,11 @@ def test_the_palette_has_searched_before_enter_counts(tmp_path):
         program.send(b"\x10whoami\r")
         (tmp_path / "load").touch()
         shows(program, "› edge_whoami")
+
+
+def test_pastes_are_marked_meanwhile_and_a_signal_gives_the_terminal_back(tmp_path):
+    with drawn(tmp_path, "quiet") as program:
+        assert b"\x1b[?2004h" in program.since(0)
+        program.process.send_signal(signal.SIGQUIT)
+        assert program.when(lambda data: b"\x1b[?2004l" in data and b"\x1b[?1049l" in data)
+        assert program.process.wait(60) == 128 + signal.SIGQUIT

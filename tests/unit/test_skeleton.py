@@ -111,7 +111,9 @@ def test_the_terminal_is_given_back_as_it_was(monkeypatch: pytest.MonkeyPatch) -
 
     master, slave = pty.openpty()
     saved = os.dup(0), os.dup(1)
-    handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
+    handlers = {
+        number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGTSTP)
+    }
     try:
         os.dup2(slave, 0)
         os.dup2(slave, 1)

@@ -88,7 +88,12 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
             return f"{len(heads)} IDs begin with {name}; type more of the ID."
     for kind in ordered:
         near += [known for known, _ in names(snapshot, (kind,))]
-    return f"There is no {spoken(ordered)} {name}.{nearest(name, near)}"
+    asked = sum(kind is Kind.CONTAINER for kind, _ in snapshot.listed_on)
+    if Kind.CONTAINER in ordered and 0 < asked < len(snapshot.nodes):
+        unasked = f" Containers are known of {asked} of {len(snapshot.nodes)} nodes."
+    else:
+        unasked = ""
+    return f"There is no {spoken(ordered)} {name}.{nearest(name, near)}{unasked}"
 
 
 def shown_as(snapshot: Snapshot, name: str) -> list[Key]:

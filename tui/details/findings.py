@@ -145,7 +145,10 @@ def _little_known(moment: Moment) -> tuple[str, str] | None:
     snapshot = moment.snapshot
     due = (snapshot.services[id] for id in unread(snapshot))
     if any(
-        one.desired and not one.is_job and (one.running < one.desired or len(snapshot.services) <= MOST) for one in due
+        (one.replicas or one.desired)
+        and not one.is_job
+        and (one.running < one.desired or len(snapshot.services) <= MOST)
+        for one in due
     ):
         return "Checking…", "The tasks of the services are being read."
     if not snapshot.in_swarm or snapshot.is_manager:

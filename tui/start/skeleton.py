@@ -67,7 +67,8 @@ class Skeleton:
             self.restore()
             raise SystemExit(128 + number)
 
-        for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(signal.SIGTSTP, lambda *_: None)  # nobody could draw the screen again yet
+        for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
             if signal.getsignal(number) is not signal.SIG_IGN:
                 signal.signal(number, end)
 
@@ -98,9 +99,9 @@ class Skeleton:
             self.attributes = termios.tcgetattr(0)
             quiet = termios.tcgetattr(0)
             quiet[3] &= ~(termios.ECHO | termios.ICANON)
-            # Enter, ctrl+q and ctrl+z are kept as the app would get them.
+            # Enter, ctrl+q, ctrl+z and ctrl+\ are kept as the app would get them.
             quiet[0] &= ~(termios.IXON | termios.ICRNL)
-            quiet[6][termios.VSUSP] = os.fpathconf(0, "PC_VDISABLE")
+            quiet[6][termios.VSUSP] = quiet[6][termios.VQUIT] = os.fpathconf(0, "PC_VDISABLE")
             termios.tcsetattr(0, termios.TCSANOW, quiet)
         except termios.error:
             self.attributes = None
@@ -156,7 +157,7 @@ def frame(
     roomy = height >= 15
     view = options.view or "overview"
 
-    out = ["\x1b[?1049h\x1b[?25l\x1b[?7l", ink("bg", "text"), "\x1b[2J\x1b[H"]
+    out = ["\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h", ink("bg", "text"), "\x1b[2J\x1b[H"]
     head, room = _context(options, environ), f"{dot} connecting "
     out.append(_row(1, width, ink("surf", "text")))
     out += [" ", ink("surf", "accent", bold=True), "dnet", ink("surf", "text"), "  "]
