@@ -166,8 +166,6 @@ def test_the_namespaces_of_the_machine_are_never_those_of_a_lab() -> None:
     home = {ANCHOR_VARIABLE: "machine-own", HOME_VARIABLE: processes.home()}
     with subprocess.Popen(["unshare", "-n", "sleep", "1000"], env={**os.environ, **home}) as anchor:
         try:
-            # While unshare becomes sleep, its environment reads as empty.
-            wait_for(lambda: "(sleep) S" in Path(f"/proc/{anchor.pid}/stat").read_text(), "its sleep", PATIENCE)
             wait_for(lambda: bool(processes.namespaces([anchor.pid])), "its own network", PATIENCE)
             # THEN it is found, and only what it made counts, whatever can be read of process 1
             assert processes.anchors("machine-own") == [anchor.pid]
