@@ -253,6 +253,9 @@ def _run(options: StartOptions) -> int:
         import gc
 
         gc.disable()
+        # Keys pass three threads, each of which waits for the interpreter, and for the end of any collection.
+        gc.set_threshold(5000)
+        sys.setswitchinterval(0.002)
         from tui.start.first_answers import first_answers
 
         answers = first_answers(options)

@@ -14,7 +14,7 @@ def _row(name: str, cells: Iterable[str]) -> None:
 
 
 def _ms(*times: float) -> str:
-    return ", ".join("none" if not math.isfinite(one) else f"{one:,.{int(one < 20)}f}" for one in times) + " ms"
+    return ", ".join("–" if not math.isfinite(one) else f"{one:,.{int(one < 20)}f}" for one in times) + " ms"
 
 
 def table(quick: bool = False, alone: bool = False) -> None:

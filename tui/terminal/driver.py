@@ -36,7 +36,7 @@ _log = logging.getLogger(__name__)
 #: Signals that end the program; its exit code is 128 and the number, as in shells.
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 #: Seconds of silence after which an escape byte is the key, and the longest wait for input.
-_ESCAPE, _LONGEST_WAIT = 0.05, 1.0
+_ESCAPE, _LONGEST_WAIT = 0.04, 1.0
 
 
 class _Screen:

@@ -130,6 +130,7 @@ class ChangeFlow:
     def _begin(self, change: _Change) -> None:
         if change.targets:
             change = replace(change, left_out=self._screen.page.left_out)
+        self._screen.hint("planning…")
         self._screen.begin(self._make(change), change.title or "change")
 
     async def _make(self, change: _Change) -> None:
