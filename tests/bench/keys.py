@@ -10,6 +10,7 @@ import statistics
 import sys
 import time
 import zlib
+from contextlib import chdir
 
 from backends.model import Kind
 from tests.bench.client import DNET, listed
@@ -47,10 +48,10 @@ def _effect(app: TerminalProgram, key: bytes) -> tuple[float, bool]:
 
 
 def effects(count: int) -> None:
-    """Prints the median and the slowest keys."""
+    """Prints the median and the slowest keys. One of them saves the list into the working folder."""
     times: dict[str, float] = {}
     signs = 0
-    with BenchEngine(count) as engine, DNET.start(engine, DNET_TUI_SSH="false") as app:
+    with BenchEngine(count) as engine, chdir(engine.folder), DNET.start(engine, DNET_TUI_SSH="false") as app:
         app.when(listed)
         time.sleep(5)
         for view, tab in _VIEWS.items():
