@@ -127,6 +127,11 @@ class DnetApp(App[object], inherit_bindings=False):
         self.app_focus = True
         (self.main if self.screen is self.main else self.focused or self.screen)._forward_event(event)
 
+    def gather_frames(self) -> None:
+        """Has the next page sent to the terminal once it is complete."""
+        if isinstance(self._driver, FrameDriver):
+            self._driver.gather()
+
     def copy_to_clipboard(self, text: str) -> None:
         """By OSC 52, which passes through SSH, and through what else is known to be in between."""
         super().copy_to_clipboard(text)

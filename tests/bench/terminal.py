@@ -157,10 +157,10 @@ _CSI = re.compile(r"\x1b\[([0-?]*)[ -/]*([@-~])")
 def screen(data: bytes) -> str:
     """The screen of a terminal that got ``data`` from the beginning. A frame has only the cells that differ from those
     before, so that a word on the screen need not be one in the bytes. Only what dnet-tui sends is understood: moves
-    to a place and to the right, text, and erasing."""
+    to a place, sideways and down, text, and erasing."""
     shown: dict[int, dict[int, str]] = {}
     y = x = 1
-    words = _CSI.split(data.decode("utf-8", "replace"))
+    words = _CSI.split(data.replace(b"\x1bE", b"\x1b[E").replace(b"\x1bD", b"\x1b[B").decode("utf-8", "replace"))
     for at in range(0, len(words), 3):
         for char in visible(words[at].encode()).decode("utf-8", "replace"):
             if char.isprintable():
@@ -169,8 +169,10 @@ def screen(data: bytes) -> str:
         numbers, final = words[at + 1 : at + 3] or ("", "")
         if final == "H":
             y, x = (int(n or 1) for n in (numbers or ";").split(";"))
-        elif final == "C":
-            x += int(numbers or 1)
+        elif final in ("C", "D"):
+            x += int(numbers or 1) * (1 if final == "C" else -1)
+        elif final in ("B", "E"):
+            y, x = y + 1, x if final == "B" else 1
         elif final == "X":
             shown.setdefault(y, {}).update(dict.fromkeys(range(x, x + int(numbers)), " "))
         elif final == "K":

@@ -73,15 +73,15 @@ def shows(program, text):
 )
 def test_the_app_leaves_the_first_picture_standing(tmp_path, scene, options, size):
     with drawn(tmp_path, scene, *options.split(), size=size) as program:
-        first, offset = cells_of(program.since(program.skeleton)[:-1].decode()), program.written
+        first, offset = cells_of(program.since(program.skeleton)[:-1].decode(), *size), program.written
         # WHEN the app has painted for the first time
         (tmp_path / "load").touch()
         assert program.when(lambda data: b"\x1b[1;1H" in data.partition(b"help")[2], offset=offset)
         frame = program.since(offset).partition(b"help")[0].decode()
     # THEN it has only added: the keys in the last row and in rules, a scroll bar
-    sent = cells_of(_MODES.sub("", frame))
-    assert all(char == " " for at, (char, _) in sent.items() if at not in first)
-    changed = {at: cell for at, cell in sent.items() if cell != first.get(at, cell)}
+    sent = cells_of(_MODES.sub("", frame), *size)
+    assert len(first) == size[0] * size[1]
+    changed = {at: cell for at, cell in sent.items() if cell != first[at]}
     assert {at: cell for at, cell in changed.items() if at[0] < size[1] and first[at][0] not in " ─-"} == {}
     assert len({y for (y, _), (char, _) in changed.items() if char not in "▕|"}) <= 3
 
@@ -110,7 +110,7 @@ def test_text_from_outside_stays_text(tmp_path):
     with drawn(tmp_path, "hostile", "--view", "containers") as program:
         picture = program.since(program.skeleton)[:-1].decode()
     assert "␛" in picture
-    assert re.sub(r"\x1b\[[0-9;]*[HCXm]", "", picture).isprintable()
+    assert re.sub(r"\x1b\[[0-9;]*[HCDXm]|\x1b\[[JK]|\x1b[DE]", "", picture).isprintable()
 
 
 def test_keys_typed_meanwhile_count(tmp_path):
@@ -133,8 +133,7 @@ def test_another_size_meanwhile_is_painted_whole(tmp_path):
         offset = program.written
         program.resize(80, 24)
         (tmp_path / "load").touch()
-        assert program.when(lambda data: b"? help" in screen(data).encode(), offset=offset)
-        assert screen(program.since(offset)).startswith(" dnet")
+        assert program.when(lambda data: re.fullmatch(r"(?s) dnet.*\? help", screen(data)), offset=offset)
 
 
 def test_the_palette_has_searched_before_enter_counts(tmp_path):

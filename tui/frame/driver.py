@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from functools import cached_property
 
 from textual.events import Key, Paste
 from textual.message import Message
 
-from tui.screens.painting import paint_row
+from tui.screens.painting import is_painted, paint_row
 from tui.terminal.driver import LendingDriver
 from tui.terminal.memory import ScreenMemory
 from tui.terminal.working import WorkingSign
@@ -18,6 +19,8 @@ _ALTERNATE, _PRIMARY = "\x1b[?1049h", "\x1b[?1049l"
 _SYNC_START, _SYNC_END = "\x1b[?2026h", "\x1b[?2026l"
 #: Seconds after a key at which it is looked whether it is done: not before its effect was written.
 _SOON = 0.005
+#: Seconds for which the frames of a new page are gathered at most, and between two looks whether it is complete.
+_GATHER, _LOOK = 0.05, 0.002
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
 #: The pointer's shape, the clipboard, a bell, modes: these leave the cells alone.
 _HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
@@ -30,12 +33,18 @@ class FrameDriver(LendingDriver):
     left = False
     """Whether the alternate screen has been left, by the last word written about it."""
     _entered = False
-    _sync = ""
-    """``_SYNC_START`` while a frame was begun and nothing of it was written."""
+    _syncs = False
+    """Whether the terminal knows ``_SYNC_START``."""
 
     held = False
     """Whether frames are dropped: the first picture stays until the app's own is complete."""
     _revealing = False
+
+    rate = float("inf")
+    """Bytes a second that the link takes. Frames that come faster are sent as one, so that none queue up on the way."""
+    _free = _gathering = 0.0
+    """Times until which the link is taken, and until which a new page may be waited for."""
+    _next: asyncio.TimerHandle | None = None
 
     @cached_property
     def memory(self) -> ScreenMemory:
@@ -63,29 +72,34 @@ class FrameDriver(LendingDriver):
         self._working.show_if_due(self._app.size.width)
 
     def _key_done(self) -> None:
-        if self._working.key_done():
+        if self._next is not None and self._loop.time() >= self._free:
+            self._loop.call_later(_SOON, self._key_done)  # its page is still being gathered
+        elif self._working.key_done():
             self.memory.forget_row(1)
             paint_row(self._app.screen, 0)
 
-    def reveal(self) -> None:
-        """Ends ``held``. Of the next frame only what differs is sent, also where it is a whole one."""
-        self.held, self._revealing = False, True
+    def reveal(self, standing: bool) -> None:
+        """Ends ``held``. Over a first picture that is ``standing``, nothing is erased for the next frame."""
+        self.held, self._revealing = False, standing
+
+    def gather(self) -> None:
+        """Sends the next frames as one: Textual paints a new page up to four times before it stands."""
+        if self._next is None:
+            self._gathering = self._loop.time() + _GATHER
 
     def write(self, data: str) -> None:
         """Writes a frame as far as it is new, anything else as it is; except the first entry into the alternate
         screen."""
-        if data == _SYNC_START:
-            self._sync = data
-        elif data == _SYNC_END:
-            if not self._sync:
-                super().write(data)
-            self._sync = ""
+        if data in (_SYNC_START, _SYNC_END):
+            self._syncs = True
         elif _FRAME.match(data):
-            new = "" if self.held else self.memory.reduce(data, 0 if self._revealing else self._app.size.height)
-            self._revealing = False
-            if new:
-                super().write(self._sync + new)
-                self._sync = ""
+            if not self.held:
+                self.memory.note(data, 0 if self._revealing else self._app.size.height)
+                self._revealing = False
+                if self.memory.whole:
+                    self.gather()
+                if self._next is None:
+                    self._send()
         elif data == _ALTERNATE and not self._entered:
             self._entered = True
         else:
@@ -94,6 +108,19 @@ class FrameDriver(LendingDriver):
             if data in (_ALTERNATE, _PRIMARY) or not data.startswith(_HARMLESS):
                 self.memory.forget()
             super().write(data)
+
+    def _send(self) -> None:
+        """Sends the frames noted, or looks again when they may be due."""
+        self._next, now = None, self._loop.time()
+        if self.left:
+            return
+        if now < self._free or (now < self._gathering and not is_painted(self._app.screen)):
+            self._next = self._loop.call_at(max(self._free, now + _LOOK), self._send)
+            return
+        self._gathering = 0.0
+        if new := self.memory.changes():
+            self._free = now + len(new.encode(errors="replace")) / self.rate
+            super().write(_SYNC_START + new + _SYNC_END if self._syncs else new)
 
     def resume_application_mode(self) -> None:
         """Somebody else drew on the terminal meanwhile."""

@@ -304,6 +304,7 @@ class MainScreen(Screen[None]):
         """Shows where ``past`` stands."""
         place = self.past.place
         page = self._page_of(place)
+        self.dnet.gather_frames()
         with self.app.batch_update():
             for other in self.pages.values():
                 if other is not page and other.display:

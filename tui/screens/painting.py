@@ -65,3 +65,9 @@ def is_busy(screen: Screen[Any]) -> bool:
     return bool(screen.app.message_queue_size or screen._callbacks or screen.app.workers) or any(
         not widget.is_mounted or widget.message_queue_size or widget._layout_required for widget in widgets
     )
+
+
+def is_painted(screen: Screen[Any]) -> bool:
+    """Tells whether the last frame is the last for now."""
+    due = screen._dirty_widgets or any(widget._repaint_required for widget in screen._compositor.visible_widgets)
+    return not due and not is_busy(screen)

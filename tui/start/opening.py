@@ -23,7 +23,8 @@ from tui.start.skeleton import Skeleton, terminal_size, write
 from tui.tables.registry import table_of
 from tui.tables.spec import Moment
 from tui.terminal.keyboard import Keyboard
-from tui.terminal.memory import ScreenMemory, erases_in_colour
+from tui.terminal.memory import ScreenMemory
+from tui.terminal.pen import erases_in_colour
 
 #: The app's imports, in steps of some tens of milliseconds: between two, keys and the engine's answers are looked for.
 STEPS = (
@@ -85,7 +86,8 @@ class Opening:
         moment = Moment(snapshot, time.time(), ascii=self.ascii, keys=keys, reaching=config.ssh)
         spec = table_of(place, columns=config.columns, plain=is_plain(snapshot))
         banner = banner_of(engine, config, self._options)
-        frame = self.memory.reduce(first_picture(spec, place, moment, banner, self.size, palette(self.choice)))
+        self.memory.note(first_picture(spec, place, moment, banner, self.size, palette(self.choice)), height)
+        frame = self.memory.changes()
         self.keyboard.keep()
         self.snapshot, self.typed_blind = snapshot, bool(self.keyboard.kept)
         write(frame)

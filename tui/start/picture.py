@@ -36,7 +36,7 @@ class _Row(Struct, frozen=True):
 def first_picture(
     spec: TableSpec[Any], place: Place, moment: Moment, banner: Banner, size: tuple[int, int], palette: Palette
 ) -> str:
-    """The whole screen as a frame, as ``ScreenMemory.reduce`` takes it."""
+    """The whole screen as a frame, as ``ScreenMemory.note`` takes it."""
     width, height = size
     shape = layout(width, height)
     head = header(moment, banner, Tally().count(moment.snapshot, moment.now), width)
@@ -51,10 +51,12 @@ def first_picture(
     for name, area in sorted(areas.items(), key=lambda pane: pane[0] == "rule"):
         filled = iter(panes.get(name, ()))
         rows |= {(top + area.y + y, area.x): (next(filled, _Row()), area.width) for y in range(area.height)}
-    return "".join(
-        f"\x1b[{y + 1};{x + 1}H" + palette.escaped(exact_line(row.line, cells, row.base, row.edge, moment.ascii))
-        for (y, x), (row, cells) in sorted(rows.items())
-    )
+    lines: list[list[Span]] = [[] for _ in range(height)]
+    ends = [0] * height
+    for (y, x), (row, cells) in sorted(rows.items()):
+        lines[y] += [(" " * (x - ends[y]), ""), *exact_line(row.line, cells, row.base, row.edge, moment.ascii)]
+        ends[y] = x + cells
+    return "".join(f"\x1b[{y + 1};1H{palette.escaped(line)}" for y, line in enumerate(lines))
 
 
 def _page(

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 #: Looks, a millisecond apart, after which the takeover goes on without what it waits for.
 _LOOKS = 200
+#: Bytes a second that 64 kbit/s leave beside SSH and TCP.
+_SLOW_LINK = 7000
 
 
 class Takeover:
@@ -43,6 +45,8 @@ class Takeover:
         self._driver = driver
         driver.memory, driver.keyboard = self._opening.memory, self._opening.keyboard
         driver.held = True
+        if self._opening.config.slow_link:
+            driver.rate = _SLOW_LINK
 
     async def run(self, screen: MainScreen) -> None:
         """Shows the app's own picture once that is complete, then does the keys one by one."""
@@ -50,9 +54,10 @@ class Takeover:
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = opening.skeleton.attributes
         await _until(lambda: not is_busy(screen.app.screen))
-        if screen.size != opening.size:
+        standing = self.snapshot is not None and screen.size == opening.size
+        if not standing:
             driver.memory.forget()
-        driver.reveal()
+        driver.reveal(standing)
         paint_all(screen)
         screen.typed_blind = opening.typed_blind or self.snapshot is None
         for _ in range(len(self.keys)):

@@ -4,26 +4,30 @@ from __future__ import annotations
 
 import random
 import re
+from itertools import accumulate, product
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from tui.look.symbols import ASCII
-from tui.terminal.memory import ScreenMemory, erases_in_colour
+from tui.terminal.memory import ScreenMemory
+from tui.terminal.pen import erases_in_colour
 from tui.terminal.sgr import parts, switch
 
 STYLES = ("", "38;5;253;48;5;233", "38;5;253;48;5;234", "1;38;5;75;48;5;233", "4;38;2;1;2;3;48;2;4;5;6", "2", "31;42")
 WIDTH, HEIGHT = 30, 4
 
-_TOKEN = re.compile(r"\x1b\[(\d+);(\d+)H|\x1b\[(\d*)C|\x1b\[([0-9;]*)m|\x1b\[(\d+X|K)|([^\x1b])")
+_TOKEN = re.compile(r"\x1b\[(\d+);(\d+)H|\x1b\[(\d*[CD])|\x1b\[([0-9;]*)m|\x1b\[(\d+X|K|J)|(\x1b[DE]|[^\x1b])")
 
 
 class Terminal:
-    """The part of a terminal that our frames need: cells by line and column, each (character, style)."""
+    """The part of a terminal that our frames need: cells by line and column, each (character, style). It does not
+    wrap."""
 
-    def __init__(self) -> None:
+    def __init__(self, width: int = WIDTH, height: int = HEIGHT) -> None:
         self.cells: dict[tuple[int, int], tuple[str, object]] = {}
+        self.width, self.height = width, height
         self.y = self.x = 1
         self.pen = ""
 
@@ -33,32 +37,39 @@ class Terminal:
             token = _TOKEN.match(data, at)
             assert token is not None, repr(data[at : at + 20])
             at = token.end()
-            y, x, ahead, codes, erased, char = token.groups()
+            y, x, sideways, codes, erased, char = token.groups()
             if y:
                 self.y, self.x = int(y), int(x)
-            elif ahead is not None:
-                self.x += int(ahead or 1)
+            elif sideways:
+                self.x += int(sideways[:-1] or 1) * (1 if sideways[-1] == "C" else -1)
             elif codes is not None:
                 words = f";{codes}" if codes else ";0"
                 self.pen = words if not codes or codes.startswith((";", "0")) else self.pen + words
-            elif char == "\n":
-                self.y += 1
+            elif char in ("\n", "\x1bD", "\x1bE"):
+                assert self.y < self.height or char == "\n", "the screen would scroll"
+                self.y, self.x = self.y + 1, 1 if char == "\x1bE" else self.x
             elif erased:
-                self.cells |= {
-                    (self.y, self.x + n): (" ", parts(self.pen)[2]) for n in range(int(erased[:-1] or WIDTH + 1))
-                }
+                assert erased != "J" or self.x == 1
+                rows = range(self.y, (self.height if erased == "J" else self.y) + 1)
+                columns = range(self.x, self.x + int(erased[:-1]) if erased[:-1] else self.width + 1)
+                self.cells |= dict.fromkeys(product(rows, columns), (" ", parts(self.pen)[2]))
             else:
                 attributes, _, background = style = parts(self.pen)
                 # Of a blank only the background is seen, unless it is underlined, reversed or struck.
                 plain = char == " " and not attributes & {"4", "7", "9"}
                 self.cells[self.y, self.x] = (char, background if plain else style)
-                self.x += 1
+                self.x = min(self.x + 1, self.width)
 
 
-def cells_of(data: str) -> dict[tuple[int, int], tuple[str, object]]:
-    terminal = Terminal()
+def cells_of(data: str, *size: int) -> dict[tuple[int, int], tuple[str, object]]:
+    terminal = Terminal(*size)
     terminal.feed(data)
     return terminal.cells
+
+
+def send(memory: ScreenMemory, data: str, height: int = 0) -> str:
+    memory.note(data, height)
+    return memory.changes()
 
 
 def piece(x: int, y: int, *spans: tuple[str, str]) -> str:
@@ -70,52 +81,86 @@ def frame(*pieces: str) -> str:
     return "\n".join(pieces) + "\x1b[1;1H"
 
 
-FULL = frame(*(piece(1, y, (f"row {y} of the list", STYLES[1]), (" " * 14, STYLES[2])) for y in range(1, HEIGHT + 1)))
+FULL = frame(*(piece(1, y, (f"row {y} of the list", STYLES[1]), (" " * 13, STYLES[2])) for y in range(1, HEIGHT + 1)))
 
 
 def test_the_same_again_is_nothing() -> None:
     memory = ScreenMemory()
     # GIVEN a screen that was drawn
-    assert cells_of(memory.reduce(FULL, HEIGHT)) == cells_of(FULL)
+    assert cells_of(send(memory, FULL, HEIGHT)) == cells_of(FULL)
     # WHEN a part of it is drawn again as it is, THEN nothing is sent
-    assert memory.reduce(frame(piece(1, 2, ("row 2 of the list", STYLES[1])))) == ""
+    assert send(memory, frame(piece(1, 2, ("row 2 of the list", STYLES[1])))) == ""
 
 
 def test_one_word_costs_one_word() -> None:
     memory = ScreenMemory()
-    memory.reduce(FULL, HEIGHT)
+    send(memory, FULL, HEIGHT)
     # WHEN a word in a row becomes another
-    sent = memory.reduce(frame(piece(1, 2, ("row 2 in the list", STYLES[1]), (" " * 14, STYLES[2]))))
+    sent = send(memory, frame(piece(1, 2, ("row 2 in the list", STYLES[1]), (" " * 13, STYLES[2]))))
     # THEN that word goes over the wire, with its place and its style
     assert sent == "\x1b[2;7H\x1b[38;5;253;48;5;233min\x1b[m\x1b[1;1H"
 
 
-def test_a_whole_picture_is_sent_whole() -> None:
-    memory = ScreenMemory()
-    memory.reduce(FULL, HEIGHT)
-    # WHEN all rows are drawn from their start, THEN they are: something may have disturbed the screen
-    assert cells_of(memory.reduce(FULL, HEIGHT)) == cells_of(FULL)
+def whole(*words: str) -> str:
+    return frame(*(piece(1, y + 1, (word.ljust(WIDTH), STYLES[1])) for y, word in enumerate(words)))
+
+
+@pytest.mark.parametrize("erases", [True, False])
+def test_another_page_mends_the_screen(erases: bool) -> None:
+    memory, terminal = ScreenMemory(erases), Terminal()
+    terminal.feed(send(memory, whole("head", "a", "b", "c"), HEIGHT))
+    # GIVEN that something has disturbed the screen unnoticed
+    terminal.feed(piece(1, 1, ("Broadcast message", "")))
+    # WHEN most rows of a whole frame differ, THEN the others are sent, too
+    terminal.feed(send(memory, whole("head", "x", "y", "z"), HEIGHT))
+    assert terminal.cells == cells_of(whole("head", "x", "y", "z"))
+
+
+def test_a_letter_in_a_whole_frame_costs_its_word() -> None:
+    memory = ScreenMemory(erases=True)
+    send(memory, whole("we", "a", "b", "c"), HEIGHT)
+    assert send(memory, whole("web", "a", "b", "c"), HEIGHT) == "\x1b[1;1H\x1b[38;5;253;48;5;233mweb\x1b[m\x1b[1;1H"
+
+
+def test_a_lower_window_is_painted_anew() -> None:
+    memory = ScreenMemory(erases=True)
+    send(memory, whole("a", "b", "c", "d"), HEIGHT)
+    assert cells_of(send(memory, whole("a", "b", "c"), 3), WIDTH, 3) == cells_of(whole("a", "b", "c"), WIDTH, 3)
+
+
+def test_what_is_written_over_before_it_is_sent_costs_nothing() -> None:
+    memory = ScreenMemory(erases=True)
+    send(memory, FULL, HEIGHT)
+    for data in (whole("", "", "", ""), FULL):
+        memory.note(data, HEIGHT)
+    assert memory.changes() == ""
+
+
+def test_a_repaint_names_each_colour_once() -> None:
+    rows = (piece(1, y + 1, ("name".ljust(15), "38;5;253"), ("state".ljust(15), "38;5;78")) for y in range(HEIGHT))
+    sent = send(ScreenMemory(erases=True), frame(*rows), HEIGHT)
+    assert (sent.count("38;5;253"), sent.count("38;5;78")) == (1, 1)
 
 
 def test_after_a_stranger_wrote_everything_is_sent() -> None:
     memory = ScreenMemory()
-    memory.reduce(FULL, HEIGHT)
+    send(memory, FULL, HEIGHT)
     memory.forget()
     again = frame(piece(1, 2, ("row 2 of the list", STYLES[1])))
-    assert "row 2 of the list" in memory.reduce(again)
+    assert "row 2 of the list" in send(memory, again)
 
 
 @pytest.mark.parametrize("text", ["日本", "e\u0301", "👩", "\x1b]8;;x\x1b\\link"])
 def test_a_line_of_uncertain_width_is_sent_as_it_is(text: str) -> None:
     memory = ScreenMemory()
-    memory.reduce(FULL, HEIGHT)
+    send(memory, FULL, HEIGHT)
     line = piece(1, 2, (f"{text} one", STYLES[1]))
     # WHEN a character is in it that may be wider than thought, THEN the whole line goes
-    assert line in memory.reduce(frame(line))
-    assert memory.reduce(frame(line)) == ""
+    assert line in send(memory, frame(line))
+    assert send(memory, frame(line)) == ""
     # AND what stands behind it in that line counts as unknown
     behind = piece(20, 2, (" " * 11, STYLES[2]))
-    assert cells_of(memory.reduce(frame(behind))) == cells_of(behind)
+    assert cells_of(send(memory, frame(behind))) == cells_of(behind)
 
 
 def test_a_switch_of_style_says_what_differs() -> None:
@@ -127,26 +172,34 @@ def test_a_switch_of_style_says_what_differs() -> None:
     assert switch("31;42", "42") == "\x1b[39m"
 
 
-texts = st.text("ab ─●漢", min_size=1, max_size=8) | st.just(" " * 12)
-spans = st.lists(st.tuples(texts, st.sampled_from((*STYLES, "7;31"))), min_size=1, max_size=4)
-pieces = st.builds(lambda x, y, s: piece(x, y, *s), st.integers(1, 12), st.integers(1, HEIGHT), spans)
+def cut(x: int, y: int, spans: list[tuple[str, str]]) -> str:
+    """A piece that ends with the screen at the latest."""
+    starts = accumulate((len(text) for text, _ in spans), initial=x - 1)
+    return piece(x, y, *((text[: max(0, WIDTH - at)], style) for (text, style), at in zip(spans, starts, strict=False)))
 
 
-@given(st.lists(st.lists(pieces, min_size=1, max_size=3), min_size=1, max_size=8), st.randoms(use_true_random=False))
+texts = st.text("ab ─●", min_size=1, max_size=8) | st.sampled_from((" " * 12, " ", "a" * 9, "漢"))
+styles = st.sampled_from((*STYLES, "7;31", "42"))
+spans = st.lists(st.tuples(texts, styles), min_size=1, max_size=6)
+parts_of_screen = st.lists(st.builds(cut, st.integers(1, 25), st.integers(1, HEIGHT), spans), min_size=1, max_size=3)
+whole_screens = st.tuples(
+    *(st.builds(lambda s, rest, y=y: cut(1, y + 1, [*s, (" " * WIDTH, rest)]), spans, styles) for y in range(HEIGHT))
+)
+
+
+@given(st.lists(parts_of_screen | whole_screens, min_size=1, max_size=8), st.randoms(use_true_random=False))
 def test_the_screen_is_the_same_whatever_is_drawn(frames: list[list[str]], chance: random.Random) -> None:
     # GIVEN two terminals, of which one gets everything
-    memory, all_of_it, reduced = ScreenMemory(erases=chance.random() < 0.7), Terminal(), Terminal()
-    for terminal in (all_of_it, reduced):
-        terminal.feed(FULL)
-    memory.reduce(FULL, HEIGHT)
-    for drawn in frames:
-        data = FULL if chance.random() < 0.1 else frame(*drawn)
-        # WHEN the other gets what is left of each frame
+    memory, all_of_it, reduced = ScreenMemory(erases=chance.random() < 0.8), Terminal(), Terminal()
+    for data in (FULL, *(FULL if chance.random() < 0.1 else frame(*drawn) for drawn in frames)):
         all_of_it.feed(data)
-        reduced.feed(memory.reduce(data, HEIGHT))
-        # THEN both show the same, with the cursor in the same place
-        assert reduced.cells == all_of_it.cells
-        assert (reduced.y, reduced.x) == (all_of_it.y, all_of_it.x)
+        memory.note(data, HEIGHT)
+        if chance.random() < 0.7:
+            # WHEN the other gets what is left of one frame or of several
+            reduced.feed(memory.changes())
+            # THEN both show the same, with the cursor in the same place
+            assert reduced.cells == all_of_it.cells
+            assert (reduced.y, reduced.x) == (all_of_it.y, all_of_it.x)
 
 
 @given(st.lists(st.sampled_from(STYLES), min_size=2, max_size=6))
@@ -160,9 +213,9 @@ def test_switches_come_to_the_style(styles: list[str]) -> None:
 
 def test_a_word_is_sent_whole() -> None:
     memory = ScreenMemory()
-    memory.reduce(frame(piece(1, 1, ("shop_api.1 running", STYLES[1]))))
+    send(memory, frame(piece(1, 1, ("shop_api.1 running", STYLES[1]))))
     # WHEN letters of two words differ, THEN whoever reads along reads words
-    sent = memory.reduce(frame(piece(1, 1, ("shop_web.1 runs   ", STYLES[1]))))
+    sent = send(memory, frame(piece(1, 1, ("shop_web.1 runs   ", STYLES[1]))))
     assert "shop_web.1 runs   " in sent
 
 
@@ -170,9 +223,9 @@ def test_symbols_of_ours_are_one_cell_wide() -> None:
     # WHEN a line holds any symbol that the interface draws
     memory = ScreenMemory()
     symbols = "".join(symbol for symbol in ASCII if len(symbol) == 1)
-    memory.reduce(frame(piece(1, 1, (symbols, ""), (" one", ""))))
+    send(memory, frame(piece(1, 1, (symbols, ""), (" one", ""))))
     # THEN a change behind it costs no more than that change
-    sent = memory.reduce(frame(piece(1, 1, (symbols, ""), (" two", ""))))
+    sent = send(memory, frame(piece(1, 1, (symbols, ""), (" two", ""))))
     assert sent == f"\x1b[1;{len(symbols) + 2}Htwo\x1b[1;1H"
 
 
@@ -187,5 +240,5 @@ def test_symbols_of_ours_are_one_cell_wide() -> None:
     ],
 )
 def test_blanks_are_erased_only_where_they_keep_their_colour(environ: dict[str, str], erased: bool) -> None:
-    sent = ScreenMemory(erases_in_colour(environ)).reduce(FULL, HEIGHT)
-    assert ("\x1b[K" in sent, " " * 14 in sent) == (erased, not erased)
+    sent = send(ScreenMemory(erases_in_colour(environ)), FULL, HEIGHT)
+    assert ("\x1b[J" in sent, " " * 13 in sent) == (erased, not erased)

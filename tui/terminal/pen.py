@@ -1,0 +1,152 @@
+"""Escape codes that put cells on a terminal, in few bytes. Only those of a VT220 are used."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+from itertools import groupby
+
+from tui.terminal.cells import GAP, UNKNOWN, Cells, Styles
+from tui.terminal.sgr import blank_style, parts, switch, with_ink_of
+
+#: Blanks from which erasing them and moving on is shorter than writing them.
+_ERASED = 10
+_RUN = re.compile(r"(.)\1*", re.DOTALL)
+#: One row down: in the same column (IND), and to the first one (NEL).
+_DOWN, _NEXT_LINE = "\x1bD", "\x1bE"
+#: Terminals that erase in the colour of the pen. GNU screen does not, whatever it calls itself.
+_ERASING = ("xterm", "tmux", "linux", "alacritty", "foot", "wezterm", "rxvt", "putty", "st-")
+
+
+def erases_in_colour(environ: Mapping[str, str]) -> bool:
+    """Tells whether erased cells get the background of the pen in this terminal."""
+    return "STY" not in environ and ("TMUX" in environ or environ.get("TERM", "").startswith(_ERASING))
+
+
+class Pen:
+    """Writes one frame, and knows where the cursor is and in which style. Rows and columns count from 1."""
+
+    def __init__(self, styles: Styles, erases: bool) -> None:
+        """``erases``: see :func:`erases_in_colour`."""
+        self._styles, self._erases = styles, erases
+        self._out: list[str] = []
+        self._at: tuple[int, int] | None = None
+        self._style = ""
+        self._width = 0
+        """Width of the screen in a repaint, which alone moves by rows: terminals differ in where the cursor is after
+        the last column, and scroll where they have become lower meanwhile."""
+
+    def done(self) -> str:
+        """Returns what was written, with the style reset."""
+        self._use("")
+        return "".join(self._out)
+
+    def write(self, y: int, x: int, cells: Cells) -> None:
+        for run in _RUN.finditer(cells.marks):
+            start, end = run.span()
+            text, style = cells.text[start:end], self._styles.of[run[1]]
+            self._move(y, x + start)
+            blank = text.isspace() and not parts(style)[0]
+            (self._use_background if blank else self._use)(style)
+            if blank and self._erases and len(text) >= _ERASED:
+                self._out.append(f"\x1b[{len(text)}X")
+                if end < len(cells.text):
+                    continue
+                self._move(y, x + end - 1)  # the last cell is written: see ``_erase``
+                text = " "
+            self._out.append(text)
+            self._at = (y, x + end)
+
+    def write_as_it_is(self, y: int, x: int, text: str) -> None:
+        """Writes text with its own styles, of which the width is not known."""
+        self._move(y, x)
+        self._use("")
+        self._out.append(text)
+        self._at = None
+
+    def repaint(self, rows: Mapping[int, Cells]) -> None:
+        """Erases the screen, and writes these rows style by style: a move takes half the bytes of another style."""
+        self._width = max(len(cells.text) for cells in rows.values())
+        grounds = {y: self._ground(cells) for y, cells in rows.items()}
+        self._erase(grounds)
+        runs: dict[str, list[tuple[int, int, int]]] = defaultdict(list)
+        for y, cells in rows.items():
+            for mark, start, end in self._runs(cells, grounds[y]):
+                runs[mark].append((y, start, end))
+        for alike in sorted(runs.values(), key=len, reverse=True):
+            for y, start, end in alike:
+                self.write(y, start + 1, rows[y].part(start, end))
+        self._width = 0
+
+    def _ground(self, cells: Cells) -> str:
+        """Returns the mark of the background that most blanks of a row have."""
+        plain = [mark for mark, style in self._styles.of.items() if style == parts(style)[2]]
+        return max(plain, key=cells.marks.count, default=self._styles.mark(""))
+
+    def _erase(self, grounds: Mapping[int, str]) -> None:
+        """Erases each row in its background. Its last cell is written: tmux leaves erased cells at the end of a row
+        out of its captures."""
+        usual = Counter(grounds.values()).most_common(1)[0][0]
+        self._move(1, 1)
+        self._use_background(self._styles.of[usual])
+        self._out.append("\x1b[J")
+        for (ground, _), band in groupby(enumerate(grounds), lambda row: (grounds[row[1]], row[1] - row[0])):
+            ys = [y for _, y in band]
+            self._use_background(self._styles.of[ground])
+            for y in ys if ground != usual else ():
+                self._move(y, 1)
+                self._out.append("\x1b[K")
+            self._move(ys[0], self._width)
+            self._out.append(_DOWN.join(" " * len(ys)))
+            self._at = None
+
+    def _runs(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
+        """Returns mark, start and end of the runs of one style that a row erased in ``ground`` lacks. They include
+        blanks of their background where a move would be no shorter."""
+        found: list[tuple[str, int, int]] = []
+        blank = ""
+        for run in _RUN.finditer(cells.marks):
+            mark, (start, end) = run[1], run.span()
+            if mark in (UNKNOWN, ground) and not cells.text[start:end].strip(" " + UNKNOWN):
+                continue
+            last, began, ended = found[-1] if found else ("", 0, 0)
+            if mark != blank or cells.text[start:end].strip(" "):
+                blank = self._styles.mark(blank_style(self._styles.of[mark]))
+            elif start == ended:
+                mark = last
+            near = start - ended <= GAP and not cells.marks[ended:start].strip(blank) and blank == ground
+            if mark == last and (start == ended or near):
+                found[-1] = (mark, began, end)
+            else:
+                found.append((mark, 0 if near and not found else start, end))
+        return found
+
+    def _move(self, y: int, x: int) -> None:
+        if self._at == (y, x):
+            return
+        move = f"\x1b[{y};{x}H"
+        if self._at is not None:
+            down, right = y - self._at[0], x - self._at[1]
+            if not down and right > 0:
+                move = _sideways(right)
+            elif self._width and down > 0:
+                move = min(move, _NEXT_LINE * down + _sideways(x - 1), key=len)
+                if self._at[1] <= self._width:
+                    move = min(move, _DOWN * down + _sideways(right), key=len)
+        self._out.append(move)
+        self._at = (y, x)
+
+    def _use_background(self, background: str) -> None:
+        if blank_style(self._style) != background:
+            self._use(with_ink_of(self._style, background))
+
+    def _use(self, style: str) -> None:
+        if style != self._style:
+            self._out.append(switch(self._style, style))
+            self._style = style
+
+
+def _sideways(right: int) -> str:
+    """Returns the move by so many columns to the right, or to the left."""
+    return f"\x1b[{abs(right) if abs(right) > 1 else ''}{'C' if right > 0 else 'D'}" if right else ""
