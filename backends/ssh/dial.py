@@ -63,6 +63,8 @@ async def dial(addresses: Sequence[Address], limit: float) -> socket.socket:
     error: OSError = TimeoutError("connect")
     try:
         async with asyncio.timeout(limit):
+            if len(waiting) == 1:
+                return await _connect(waiting[0])
             while waiting or running:
                 if waiting:
                     running.add(asyncio.create_task(_connect(waiting.pop(0))))

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING
 from backends.engine.answers import PACKED_STREAM, Answer, head_of, is_packed, message_of, refusal, too_late
 from backends.engine.chunks import Chunked
 from backends.engine.counter import Counter
-from backends.engine.limits import Deadline
 from backends.errors import BadAnswer, Disconnected
 from backends.ssh.channels import ChannelSession, open_unix
 from backends.ssh.pool import SshLink
+from backends.state.feed.clock import SystemClock, within
 
 if TYPE_CHECKING:
     from asyncssh import SSHUNIXChannel
@@ -199,23 +199,10 @@ async def _limited(what: str, limit: float, counter: Counter) -> AsyncIterator[N
     """Limits the time, not counting that in which answers arrive, and puts errors into words."""
     import asyncssh
 
-    loop, deadline = asyncio.get_running_loop(), Deadline(limit, lambda: counter.arriving)
-    timer: asyncio.TimerHandle
-
-    def look() -> None:
-        nonlocal timer
-        if (left := deadline.left) > 0:
-            timer = loop.call_later(left, look)
-        else:
-            clock.reschedule(0)
-
-    timer = loop.call_later(limit, look)
     try:
-        async with asyncio.timeout(None) as clock:
+        async with within(SystemClock(), limit, lambda: counter.arriving):
             yield
     except TimeoutError as error:
         raise too_late(what, limit, error) from error
     except (OSError, ValueError, zlib.error, asyncssh.ChannelOpenError) as error:
         raise Disconnected(f"The connection to the engine ended during {what}.", original=str(error)) from error
-    finally:
-        timer.cancel()

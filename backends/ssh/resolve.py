@@ -174,7 +174,7 @@ class Resolver:
 
         real = settings.one("hostname", host)
         facts.append(Fact("host", real, settings.origin if real != host else host_source))
-        user = take("user", mapping.user, settings.one("user", local_user()))
+        user = take("user", mapping.user, settings.one("user") or local_user())
         port = int(take("port", str(mapping.port or ""), settings.one("port", "22")))
         if not names.is_host(real) or not names.is_user(user):
             raise Unreachable(f"{user}@{real} of {settings.origin} is no login.")

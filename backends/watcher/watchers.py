@@ -57,6 +57,8 @@ _TOGETHER, _FIRST = 0.7, 0.1
 _QUIET, _HELD = 0.15, 3.0
 #: Nodes whose watcher is started at the same time.
 _AT_ONCE = 16
+#: Seconds for each node of the swarm that a new watcher waits: the lists of all nodes come before their figures.
+_CONNECTING = 0.01
 #: Longest line that a node may send.
 _MOST = 32 << 20
 
@@ -92,6 +94,7 @@ class Watchers:
         self._moved = False
         """True if connections came or went since the last frame."""
         self._telling: asyncio.TimerHandle | None = None
+        self._meeting: asyncio.TimerHandle | None = None
         self._quiet = self._held = 0.0
         """When it will be quiet if no other key comes, and until when new figures wait for that."""
         self._unsubscribe = store.subscribe(self._changed)
@@ -129,8 +132,8 @@ class Watchers:
     async def aclose(self) -> None:
         """Ends all watchers."""
         self._unsubscribe()
-        if self._telling is not None:
-            self._telling.cancel()
+        for timer in filter(None, (self._telling, self._meeting)):
+            timer.cancel()
         for task in self._tasks.values():
             task.cancel()
         if self._tasks:
@@ -142,7 +145,12 @@ class Watchers:
         if changes.links:
             linked, self._linked = self._linked, asyncio.Event()
             linked.set()
-            self._meet()
+            if self._meeting is None:
+                self._meeting = self._loop.call_later(_CONNECTING * len(self._store.snapshot.nodes), self._met)
+
+    def _met(self) -> None:
+        self._meeting = None
+        self._meet()
 
     def _meet(self) -> None:
         """Watches every node that can be read."""

@@ -145,7 +145,8 @@ class Asker:
         async with self._gate:
             limit = _SWARM_LIMIT + self._agenda.size_of(ask.kind) / _SLOWEST
             try:
-                await within(self._clock, limit, self._put(ask), lambda: self._engine.budget.arriving)
+                async with within(self._clock, limit, lambda: self._engine.budget.arriving):
+                    await self._put(ask)
             except TimeoutError as error:
                 raise TimedOut(f"The engine does not list its {ask.kind.value}s in time.") from error
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
-from collections.abc import Callable, Coroutine
-from typing import Protocol, TypeVar
+from collections.abc import AsyncIterator, Callable
+from typing import Protocol
 
-T = TypeVar("T")
 #: Seconds between two parts of long work. A key needs several turns of the loop, so a single one is not enough.
 BREATH = 0.003
 
@@ -24,6 +24,10 @@ class Clock(Protocol):
     async def sleep(self, seconds: float) -> None:
         """Waits."""
 
+    def call_later(self, seconds: float, call: Callable[[], object]) -> Callable[[], object]:
+        """Calls after so many seconds; returns a function that cancels this. Hundreds of feeds wait all the time, and a
+        task that sleeps costs several times as much."""
+
 
 class SystemClock:
     def time(self) -> float:
@@ -35,32 +39,29 @@ class SystemClock:
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
+    def call_later(self, seconds: float, call: Callable[[], object]) -> Callable[[], object]:
+        return asyncio.get_running_loop().call_later(seconds, call).cancel
 
-async def within(
-    clock: Clock, seconds: float, work: Coroutine[object, object, T], spared: Callable[[], float] = lambda: 0.0
-) -> T:
-    """Returns the result of ``work``; raises ``TimeoutError``, and cancels it, after so many seconds of ``clock``. Does
-    not count the seconds by which ``spared`` grows meanwhile."""
-    task = asyncio.ensure_future(work)
+
+@contextlib.asynccontextmanager
+async def within(clock: Clock, seconds: float, spared: Callable[[], float]) -> AsyncIterator[None]:
+    """Cancels the block and raises ``TimeoutError`` after so many seconds of ``clock``. Does not count the seconds by
+    which ``spared`` grows meanwhile."""
     deadline = clock.monotonic() + seconds - spared()
-    try:
-        while (left := deadline + spared() - clock.monotonic()) > 1e-6:
-            timer = asyncio.ensure_future(_slept(clock, left))
-            try:
-                await asyncio.wait({task, timer}, return_when=asyncio.FIRST_COMPLETED)
-            finally:
-                timer.cancel()
-                await asyncio.gather(timer, return_exceptions=True)
-            if task.done():
-                return task.result()
-        raise TimeoutError
-    finally:
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
 
+    def look() -> None:
+        nonlocal cancel
+        if (left := deadline + spared() - clock.monotonic()) > 1e-6:
+            cancel = clock.call_later(left, look)
+        else:
+            limit.reschedule(0)
 
-async def _slept(clock: Clock, seconds: float) -> None:
-    await clock.sleep(seconds)
+    async with asyncio.timeout(None) as limit:
+        cancel = clock.call_later(seconds, look)
+        try:
+            yield
+        finally:
+            cancel()
 
 
 class Alarm:
@@ -68,34 +69,22 @@ class Alarm:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._rung = asyncio.Event()
+        self._over = asyncio.Event()
 
     def ring(self) -> None:
         """Ends the wait, or the next one."""
-        self._rung.set()
+        self._over.set()
 
     def clear(self) -> None:
         """Cancels an earlier ``ring``."""
-        self._rung.clear()
+        self._over.clear()
 
-    async def wait(self, seconds: float | None) -> bool:
-        """Waits; returns whether it was rung. ``None`` waits without a limit."""
-        if seconds is not None and seconds <= 0 and not self._rung.is_set():
-            await asyncio.sleep(0)
-        elif not self._rung.is_set():
-            await self._wait(seconds)
-        rung = self._rung.is_set()
-        self._rung.clear()
-        return rung
-
-    async def _wait(self, seconds: float | None) -> None:
-        if seconds is None:
-            await self._rung.wait()
-            return
-        pending = {asyncio.ensure_future(self._rung.wait()), asyncio.ensure_future(_slept(self._clock, seconds))}
+    async def wait(self, seconds: float | None) -> None:
+        """Waits until it is rung, for so many seconds at most; ``None`` is no limit."""
+        cancel = None if seconds is None else self._clock.call_later(seconds, self.ring)
         try:
-            await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+            await self._over.wait()
         finally:
-            for one in pending:
-                one.cancel()
-            await asyncio.gather(*pending, return_exceptions=True)
+            if cancel is not None:
+                cancel()
+        self._over.clear()

@@ -48,13 +48,25 @@ class HandClock:
         return self.now - START + 1000.0
 
     async def sleep(self, seconds: float) -> None:
-        if seconds <= 0:
-            await asyncio.sleep(0)
-            return
+        await (self._timer(seconds) if seconds > 0 else asyncio.sleep(0))
+
+    def call_later(self, seconds, call):
+        timer = self._timer(seconds)
+
+        def due(_):
+            call()
+
+        timer.add_done_callback(due)
+        return lambda: (timer.remove_done_callback(due), timer.cancel())
+
+    def _timer(self, seconds: float) -> asyncio.Future[None]:
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._count += 1
-        heapq.heappush(self._sleepers, (self.now + seconds, self._count, future))
-        await future
+        if seconds <= 0:
+            future.set_result(None)
+        else:
+            self._count += 1
+            heapq.heappush(self._sleepers, (self.now + seconds, self._count, future))
+        return future
 
     async def settle(self) -> None:
         """Lets everything run that can without time going on."""
