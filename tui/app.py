@@ -13,7 +13,7 @@ from rich.console import RenderableType
 from textual.app import App, SystemCommand
 from textual.command import Provider
 from textual.driver import Driver
-from textual.events import Event, Key, Paste
+from textual.events import Event, Key, MouseEvent, Paste
 from textual.screen import Screen
 
 from backends.errors import BackendError
@@ -115,6 +115,8 @@ class DnetApp(App[object], inherit_bindings=False):
     async def on_event(self, event: Event) -> None:
         """Keys and pastes wait for the takeover, and take a short way to the main screen."""
         typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
+        if isinstance(event, MouseEvent) and self._takeover is not None:
+            return  # it would overtake the keys, and meet rows that were not on screen
         if typed and self._takeover is not None:
             self._takeover.keys.append(event)
         elif typed and self.screen is self.main:

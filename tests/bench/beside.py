@@ -38,6 +38,12 @@ def table(quick: bool = False, alone: bool = False) -> None:
         if not rate:
             _row("one event to paint", (_ms(measure.percentile(one.event, 0.5)) for one in found))
             _row("bytes to the terminal for it", (f"{measure.median(one.row_bytes):,.0f}" for one in found))
+    if not quick:
+        # Long enough for each kind to be listed whole once.
+        long = measure.sample(DNET, 10_000, 1000, keys=0, window=330)
+        _row(
+            "1,000 events/s for 330 s: CPU, memory", (*[""] * (len(cases) - 1), f"{long.cpu:.1f} %, {long.rss:.0f} MB")
+        )
 
 
 if __name__ == "__main__":

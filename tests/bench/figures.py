@@ -5,15 +5,12 @@
 from __future__ import annotations
 
 import re
-import subprocess
 import sys
-import tempfile
 import time
-from pathlib import Path
 
 from tests.bench import measure
 from tests.bench.client import DNET
-from tests.bench.ssh_nodes import address, name
+from tests.bench.ssh_nodes import address, serving, start
 from tests.bench.terminal import TerminalProgram, screen
 
 #: Seconds before anything is measured, and of quiet in which CPU time is.
@@ -22,29 +19,13 @@ SETTLE, IDLE = 8.0, 12.0
 
 def table(nodes: int, containers: int) -> None:
     """Measures and prints, row by row."""
-    with tempfile.TemporaryDirectory(prefix="figures-") as folder:
-        argv = [sys.executable, "-m", "tests.bench.ssh_nodes", folder, str(nodes), str(containers // nodes)]
-        with subprocess.Popen(argv, stdout=subprocess.PIPE) as server:
-            assert server.stdout is not None
-            server.stdout.readline()
-            try:
-                with _start(Path(folder), "ops", nodes) as told, _start(Path(folder), "quiet", nodes) as quiet:
-                    _compare({"figures": told, "none": quiet}, containers)
-            finally:
-                server.terminate()
-
-
-def _start(folder: Path, user: str, nodes: int) -> TerminalProgram:
-    """dnet-tui of a user whose SSH configuration leads to the simulated nodes."""
-    home = folder / user
-    (home / ".ssh").mkdir(parents=True)
-    (home / ".ssh" / "config").write_text((folder / "config").read_text().replace("User ops", f"User {user}"))
-    mappings = [f'[nodes."{name(number)}"]\nhost = "{address(number)}"\n' for number in range(nodes)]
-    (home / "config.toml").write_text("".join(mappings))
-    # Without ``ssh`` in the path its configuration is read from HOME, not from the account's folder.
-    environment = {"HOME": str(home), "DNET_TUI_CONFIG": str(home / "config.toml"), "PATH": "/nonexistent"}
-    words = (sys.executable, "-m", "tui.cli", "-H", f"ssh://{address(0)}", "--view", "containers")
-    return TerminalProgram(words, env=environment)
+    host = f"ssh://{address(0)}"
+    with (
+        serving(nodes, containers // nodes) as folder,
+        start(folder, "ops", nodes, host) as told,
+        start(folder, "quiet", nodes, host) as quiet,
+    ):
+        _compare({"figures": told, "none": quiet}, containers)
 
 
 def _compare(apps: dict[str, TerminalProgram], containers: int) -> None:

@@ -6,7 +6,6 @@ from __future__ import annotations
 import os
 import re
 import signal
-import statistics
 import sys
 import time
 import zlib
@@ -73,49 +72,82 @@ def effects(count: int) -> None:
     print("  nothing to change for", ", ".join(action for action, took in times.items() if took != took) or "none")
 
 
-def _over_link(app: TerminalProgram, key: bytes) -> tuple[int, float]:
-    """Bytes for a key, and milliseconds until the last would be through the slow link. No key is a full repaint."""
+def _through(app: TerminalProgram, offset: int) -> float:
+    """The time at which all that was written after an offset would be through the slow link, and the key with it."""
+    through = 0.0
+    for at, size in app.pieces(offset):
+        through = max(through, at) + size / _RATE
+    return through + _ROUND_TRIP
+
+
+def _over_link(app: TerminalProgram, key: bytes) -> str:
+    """Bytes for a key, and seconds until the last would be through. No key is a full repaint."""
     offset, began = app.written, app.send(key)
     if not key:
         os.kill(app.process.pid, signal.SIGCONT)
-    app.rest()
-    through = began
-    for at, size in app.pieces(offset):
-        through = max(through, at) + size / _RATE
-    return app.written - offset, ms(began, through + _ROUND_TRIP)
+    app.rest(0.12)
+    return f"{app.written - offset:,} B, {_through(app, offset) - began:.2f} s"
+
+
+def _held(app: TerminalProgram) -> str:
+    """Seconds for which the screen goes on after ``j`` was held down for three."""
+    offset = app.written
+    for _ in range(90):
+        time.sleep(1 / 30)
+        last = app.send(b"j")
+    app.rest(0.7)
+    return f"{_through(app, offset) - last:.1f} s"
+
+
+def _walk(engine: BenchEngine, columns: int, rows: int) -> dict[str, str]:
+    found = {}
+    with DNET.start(engine, columns=columns, rows=rows) as app:
+        app.when(listed)
+        for name in first_containers(engine, 20):
+            engine.flip(name)  # fills the strip of events
+        time.sleep(5)
+        for view, tab in (_VIEWS | {"Overview": b"1"}).items():
+            app.send(tab)
+            time.sleep(1.5)
+            offset = app.written
+            found[f"full repaint: {view}"] = _over_link(app, b"")
+            whole = app.since(offset)
+            text = len(re.sub(rb"\s+", b"", visible(whole)))
+            found[f"{view}: characters alone; by `ssh -C`"] = f"{text:,}; {len(zlib.compress(whole)):,} B"
+        _over_link(app, b"6")
+        for name, key in (
+            ("the cursor moves", b"j"),
+            ("a description", b"\r"),
+            ("back", b"\x1b"),
+            ("another list", b"3"),
+        ):
+            found[name] = _over_link(app, key)
+        for name, key, text in (
+            ("the filter", b"/", b"stack"),
+            ("a command", b":", b"service"),
+            ("a form", b"n", b"website"),
+            ("the palette", b"\x10", b"scale"),
+        ):
+            app.send(key)
+            time.sleep(1)
+            letters = [_over_link(app, bytes([one])) for one in text]
+            found[f"a letter in {name}"] = sorted(letters, key=lambda one: (len(one), one))[len(text) // 2]
+            _over_link(app, b"\x1b")
+    for setting in ("false", "true"):
+        with DNET.start(engine, columns=columns, rows=rows, DNET_TUI_SLOW_LINK=setting) as app:
+            app.when(listed)
+            time.sleep(4)
+            found[f"after `j` was held for 3 s, `slow_link = {setting}`"] = _held(app)
+    return found
 
 
 def link() -> None:
     """Prints bytes by what is done and size of the terminal."""
-    print("bytes to the terminal, and ms until they are through 64 kbit/s with 200 ms there and back")
+    print("| through 64 kbit/s, 200 ms there and back | 80x24 | 160x48 | 200x60 |\n|--|--|--|--|")
     with BenchEngine(1000) as engine:
-        for columns, rows in ((80, 24), (160, 48), (200, 60)):
-            with DNET.start(engine, columns=columns, rows=rows) as app:
-                app.when(listed)
-                for name in first_containers(engine, 20):
-                    engine.flip(name)  # fills the strip of events
-                time.sleep(5)
-                offset = app.written
-                found = {"full repaint": _over_link(app, b"")}
-                whole = app.since(offset)
-                found["cursor"] = _over_link(app, b"j")
-                found["other view"] = _over_link(app, b"3")
-                for name, key, text in (
-                    ("filter", b"/", b"stack-0"),
-                    ("command", b":", b"service"),
-                    ("form", b"n", b"website"),
-                ):
-                    _over_link(app, key)
-                    found[f"letter in {name}"] = statistics.median_high(_over_link(app, bytes([one])) for one in text)
-                    _over_link(app, b"\x1b")
-            print(
-                f"  {columns}x{rows}:",
-                "; ".join(f"{name} {size:,} B {took:.0f}" for name, (size, took) in found.items()),
-            )
-            text = len(re.sub(rb" +", b" ", visible(whole)))
-            print(
-                f"    of the full repaint {text:,} B are text; {len(zlib.compress(whole)):,} B compressed as by ssh -C"
-            )
+        walks = [_walk(engine, *size) for size in ((80, 24), (160, 48), (200, 60))]
+    for name in walks[0]:
+        print(f"| {name} |", *(f"{walk[name]} |" for walk in walks))
 
 
 if __name__ == "__main__":

@@ -10,9 +10,12 @@ import gc
 import random
 import signal
 import socket
+import subprocess
 import sys
+import tempfile
 import time
 import warnings
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +30,7 @@ from backends.fake.server import FakeServer
 from backends.fake.world import World
 from backends.watcher.program import TITLE
 from backends.watcher.reports import ID_LENGTH, Counters, Hello, LoadReport, NodeCounters, Report
+from tests.bench.terminal import TerminalProgram
 
 with warnings.catch_warnings(action="ignore"):  # of key types that it still knows
     import asyncssh
@@ -140,5 +144,31 @@ async def _serve(folder: Path, nodes: int, boxes: int) -> None:
         acceptor.close()
 
 
+@contextlib.contextmanager
+def serving(nodes: int, boxes: int = BOXES) -> Iterator[Path]:
+    """Runs the nodes; gives the folder of their sockets and SSH's files."""
+    with tempfile.TemporaryDirectory(prefix="nodes-") as folder:
+        words = [sys.executable, "-m", __name__, folder, str(nodes), str(boxes)]
+        with subprocess.Popen(words, stdout=subprocess.PIPE) as server:
+            try:
+                if not server.stdout.readline():
+                    raise RuntimeError("the simulated machines did not start")
+                yield Path(folder)
+            finally:
+                server.terminate()
+
+
+def start(folder: Path, user: str, nodes: int, host: str) -> TerminalProgram:
+    """dnet-tui of a user whose SSH configuration leads to the simulated nodes."""
+    home = folder / user
+    (home / ".ssh").mkdir(parents=True, exist_ok=True)
+    (home / ".ssh" / "config").write_text((folder / "config").read_text().replace("User ops", f"User {user}"))
+    mappings = [f'[nodes."{name(number)}"]\nhost = "{address(number)}"\n' for number in range(nodes)]
+    (home / "config.toml").write_text("".join(mappings))
+    # Without ``ssh`` in the path its configuration is read from HOME, not from the account's folder.
+    environment = {"HOME": str(home), "DNET_TUI_CONFIG": str(home / "config.toml"), "PATH": "/nonexistent"}
+    return TerminalProgram((sys.executable, "-m", "tui.cli", "-H", host, "--view", "containers"), env=environment)
+
+
 if __name__ == "__main__":
-    asyncio.run(_serve(Path(sys.argv[1]), int(sys.argv[2]), int((sys.argv[3:] or [BOXES])[0])))
+    asyncio.run(_serve(Path(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3])))

@@ -189,3 +189,46 @@ def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
         offset = program.written
         (tmp_path / "go").touch()
         assert program.when(lambda data: "simulated" in screen(data), offset=offset)
+
+
+def test_a_page_is_sent_once() -> None:
+    # GIVEN a machine that finishes each page in time
+    code = f"from tui.frame import driver; from tui.cli import main; driver._GATHER = 60; main({_RUN[3:]!r})"
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(lambda data: "? help" in screen(data) and shown(data))
+        for key, words in (
+            (b"?", "━ Keys"),
+            (b"\x1b", "━ Services"),
+            (b"\x10", "Find an action"),
+            (b"\x1b", "━ Services"),
+        ):
+            offset = program.written
+            program.send(key)
+            assert program.when(lambda data, words=words: words in screen(data), offset=offset)
+            program.rest()
+            # THEN the screen is erased and painted once for a page that Textual paints several times
+            assert program.since(offset).count(b"\x1b[J") == 1
+
+
+def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path) -> None:
+    # GIVEN a link that is taken until the test frees it
+    taken = tmp_path / "taken"
+    code = (
+        "import os; from tui.frame.driver import FrameDriver; from tui.cli import main\n"
+        f"def free(self): return self._loop.time() + 0.01 if os.path.exists({str(taken)!r}) else 0.0\n"
+        f"FrameDriver._free = property(free, lambda self, _: None); main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(lambda data: "? help" in screen(data) and shown(data))
+        taken.touch()
+        began = program.written
+        # WHEN two other views are opened meanwhile, as a name copied in each shows
+        for key in (b"5c", b"2c"):
+            offset = program.written
+            program.send(key)
+            assert program.when(lambda data: b"\x1b]52;" in data, offset=offset)
+        assert "━ Services" in screen(program.since(0))
+        taken.unlink()
+        # THEN only the last is sent
+        assert program.when(lambda data: "━ Nodes" in screen(data))
+        assert b"SUBNET" not in program.since(began)

@@ -20,7 +20,10 @@ _SYNC_START, _SYNC_END = "\x1b[?2026h", "\x1b[?2026l"
 #: Seconds after a key at which it is looked whether it is done: not before its effect was written.
 _SOON = 0.005
 #: Seconds for which the frames of a new page are gathered at most, and between two looks whether it is complete.
-_GATHER, _LOOK = 0.05, 0.002
+_GATHER, _LOOK = 0.08, 0.002
+#: Seconds of output that may be on their way over a slow link: one page, so that a key after it need not wait where the
+#: link is faster than thought.
+_QUEUED = 1.0
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
 #: The pointer's shape, the clipboard, a bell, modes: these leave the cells alone.
 _HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
@@ -41,7 +44,7 @@ class FrameDriver(LendingDriver):
     _revealing = False
 
     rate = float("inf")
-    """Bytes a second that the link takes. Frames that come faster are sent as one, so that none queue up on the way."""
+    """Bytes a second that the link takes. Frames that come faster are sent as one, so that few queue up on the way."""
     _free = _gathering = 0.0
     """Times until which the link is taken, and until which a new page may be waited for."""
     _next: asyncio.TimerHandle | None = None
@@ -119,7 +122,7 @@ class FrameDriver(LendingDriver):
             return
         self._gathering = 0.0
         if new := self.memory.changes():
-            self._free = now + len(new.encode(errors="replace")) / self.rate
+            self._free = max(self._free, now - _QUEUED) + len(new.encode(errors="replace")) / self.rate
             super().write(_SYNC_START + new + _SYNC_END if self._syncs else new)
 
     def resume_application_mode(self) -> None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import heapq
+import re
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
@@ -22,8 +24,8 @@ from tui.text.clean import clean
 if TYPE_CHECKING:
     from tui.app import DnetApp
 
-#: Objects looked through for one search; a swarm of 10,000 must not stall a key.
-_MOST = 5000
+#: Objects that one search shows at most: Textual takes 0.3 ms to score and lay out each.
+_MOST = 30
 
 
 class Everything(Provider):
@@ -73,9 +75,7 @@ class Everything(Provider):
             text = f"{action.title} {action.verb}".strip()
             if (score := matcher.match(text)) > 0:
                 yield Hit(score, Content(_shown(action)), partial(self._run, action), help=clean(action.help))
-        for number, (name, key) in enumerate(names(self._main.cluster.snapshot, NAMED)):
-            if number >= _MOST:
-                break
+        for name, key in closest(query, names(self._main.cluster.snapshot, NAMED)):
             shown = f"{clean(name)}  {key.kind.value}"
             if (score := matcher.match(name)) > 0:
                 yield Hit(score * 0.9, Content(shown), partial(self._open, key, name), help="Goes to it.")
@@ -88,6 +88,15 @@ class Everything(Provider):
             main.run_action_spec(command.action, command.context)
         else:
             main.say(command, bad=True)
+
+
+def closest(query: str, named: Iterable[tuple[str, Key]]) -> list[tuple[str, Key]]:
+    """Returns the best names with the letters of ``query`` in their order: with all of them in one piece first, and
+    then the shortest."""
+    query = query.lower()
+    fits = re.compile("".join(f"[^{letter}]*+{letter}" for letter in map(re.escape, query))).match
+    found = [one for one in named if fits(one[0].lower())]
+    return heapq.nsmallest(_MOST, found, key=lambda one: (query not in one[0].lower(), len(one[0])))
 
 
 def _shown(action: ActionSpec) -> str:

@@ -175,6 +175,7 @@ class LendingDriver(LinuxDriver):
                 for piece in escapes.feed(text, now) if text else escapes.tick(now):
                     if isinstance(piece, Escape):
                         self.process_message(events.Key("escape", "\x1b"))
+                        wait = _ESCAPE  # it is a key only now, and the next pause counts from here
                         continue
                     for event in parser.feed(piece):
                         self.process_message(event)

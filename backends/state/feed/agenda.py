@@ -224,6 +224,8 @@ class Agenda:
         for id in [i for i in dirty if i not in ids]:
             del kind.dirty[id]
             kind.newest.pop(id, None)
+        if not ids and kind.dirty:
+            return self._kind(name, kind, snapshot)  # all that were pressing are gone: the others are next
         if len(ids) > MOST_IDS:
             ids = frozenset(sorted(ids, key=lambda id: kind.dirty.get(id, NEVER))[:MOST_IDS])
         return min((due, Ask(name, Scope(ids=ids))), repair, key=_when) if ids else repair

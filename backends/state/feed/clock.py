@@ -56,8 +56,8 @@ async def within(clock: Clock, seconds: float, spared: Callable[[], float]) -> A
         else:
             limit.reschedule(0)
 
+    cancel = clock.call_later(seconds, look)
     async with asyncio.timeout(None) as limit:
-        cancel = clock.call_later(seconds, look)
         try:
             yield
         finally:

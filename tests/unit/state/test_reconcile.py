@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from itertools import pairwise
 
 from backends.api import Interest
-from backends.model import EMPTY, Container, Kind, Network, Service, Snapshot, Value, Volume
+from backends.model import EMPTY, Container, Key, Kind, Network, Service, Snapshot, Value, Volume
 from backends.state.feed.agenda import Agenda
 from backends.state.feed.asks import COUNTS, IN_FLOOD, MOST_IDS, REPAIR, TASKS, Ask, Share
 from backends.state.fold.fold import fold
@@ -297,6 +298,20 @@ def test_in_a_flood_what_is_new_or_on_screen_comes_first_and_the_rest_after_it()
     assert {"new4", "c999"} <= asked[-1]
     asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
     assert len(frozenset().union(*asked)) == 1005
+
+
+def test_after_a_flood_of_removed_containers_the_others_are_still_asked_for() -> None:
+    round = Round(Kind.CONTAINER)
+    round.sizes[Kind.CONTAINER] = 13_000_000
+    round.know(Kind.CONTAINER, Container(id="stays", node_id=N))
+    round.run(5)
+    round.agenda.mark([Dirty(Kind.CONTAINER, "id", f"new{n}") for n in range(200)], round.snapshot, round.now)
+    round.run(1)
+    gone = [f"gone{n}" for n in range(200)]
+    round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in (*gone, "stays")], round.snapshot, round.now)
+    removed = replace(round.snapshot, as_of={Key(Kind.CONTAINER, id): 1.0 for id in gone})
+    asks = round.agenda.next(round.now + 3, removed)[1]
+    assert [ask.scope.ids for ask in asks if ask.kind is Kind.CONTAINER] == [{"stays"}]
 
 
 def test_reports_that_nobody_asks_for_do_not_pile_up() -> None:

@@ -110,6 +110,21 @@ async def test_nodes_are_read_often_while_their_figures_are_on_screen() -> None:
     assert program.closed
 
 
+async def test_a_node_that_connects_is_read_after_the_others_had_time_to(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(watchers, "_CONNECTING", 0.1)
+    nodes = Nodes()
+    made = nodes.watchers()
+    made.watch(Interest(load=True))
+    await until(lambda: len(nodes.started) == 2)
+    links = {"late": Link(endpoint="", state=LinkState.LIVE)}
+    nodes.store.snapshot = replace(nodes.store.snapshot, links=links, nodes=dict.fromkeys(("far", "late")))
+    began = asyncio.get_running_loop().time()
+    nodes.store.tell(Changes(links=True))
+    await until(lambda: "late" in nodes.started)
+    assert asyncio.get_running_loop().time() - began >= 0.2
+    await made.aclose()
+
+
 async def test_figures_wait_for_keys_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watchers, "_QUIET", 60.0)
     monkeypatch.setattr(watchers, "_HELD", 0.3)

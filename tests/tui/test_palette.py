@@ -1,0 +1,30 @@
+"""The palette's search among many names."""
+
+from __future__ import annotations
+
+import pytest
+
+from backends.model import Key, Kind
+from tui.screens.palette import closest
+
+MANY = [f"shop_worker.{number}" for number in range(10_000)]
+
+
+def found(query, *names):
+    return [name for name, _ in closest(query, [(name, Key(Kind.CONTAINER, name)) for name in names])]
+
+
+def test_the_last_of_many_is_found() -> None:
+    assert found("REDIS", *MANY, "Redis") == ["Redis"]
+
+
+def test_few_are_shown_and_the_closest_first() -> None:
+    shown = found("er.12", *MANY)
+    assert shown[:2] == ["shop_worker.12", "shop_worker.120"]
+    assert len(shown) == 30
+    assert found("web", "w-e-b", "my-web-server", "bew") == ["my-web-server", "w-e-b"]
+
+
+@pytest.mark.parametrize("query", ["]", "^", "\\", "[a-", ".*", "a b", "--", "&&", "漢"])
+def test_a_query_is_text(query) -> None:
+    assert found(query, "plain", f"x{query}y") == [f"x{query}y"]
