@@ -48,6 +48,7 @@ async def within(clock: Clock, seconds: float, spared: Callable[[], float]) -> A
     """Cancels the block and raises ``TimeoutError`` after so many seconds of ``clock``. Does not count the seconds by
     which ``spared`` grows meanwhile."""
     deadline = clock.monotonic() + seconds - spared()
+    cancel: Callable[[], object]
 
     def look() -> None:
         nonlocal cancel
@@ -56,8 +57,8 @@ async def within(clock: Clock, seconds: float, spared: Callable[[], float]) -> A
         else:
             limit.reschedule(0)
 
-    cancel = clock.call_later(seconds, look)
     async with asyncio.timeout(None) as limit:
+        cancel = clock.call_later(seconds, look)
         try:
             yield
         finally:
