@@ -36,8 +36,6 @@ _log = logging.getLogger("dnet")
 
 #: Problems of the configuration that are said at the start.
 _SAID = 3
-#: Seconds between two frames over a slow link.
-_SLOW = 0.5
 
 
 class Composition:
@@ -194,7 +192,7 @@ def _first_interest(view: str) -> Interest:
 
 def run(options: StartOptions, opening: Opening) -> int:
     """Composes and runs the application; returns the exit code."""
-    from tui.config import keymap_of
+    from tui.config import SLOW_FPS, keymap_of
 
     if options.scene:
         from backends.fake.scenario import SCENARIOS
@@ -221,7 +219,7 @@ def run(options: StartOptions, opening: Opening) -> int:
     wrong += filter(None, [unlogged])
     for problem in wrong:
         _log.warning("configuration: %s", problem)
-    look = Look(choice=opening.choice, ascii=opening.ascii, interval=_SLOW if config.slow_link else 1 / config.fps)
+    look = Look(choice=opening.choice, ascii=opening.ascii, interval=1 / (SLOW_FPS if config.slow_link else config.fps))
     app = DnetApp(
         session,
         composition,

@@ -63,6 +63,8 @@ _CONTEXT = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.+-]*")
 _WORD = re.compile(r"[a-z][a-z0-9-]*")
 _HALF = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
 _HOP = re.compile(r"(?:[^@\s]+@)?(?:\[[^\]\s]+\]|[^:@\s\[\]-][^:@\s\[\]]*)(?::(\d{1,5}))?")
+#: With ``slow_link``: changes shown in a second, and the bytes a second that 64 kbit/s leave beside SSH and TCP.
+SLOW_FPS, SLOW_RATE = 2, 7000
 
 
 class ContextSettings(Struct, frozen=True, kw_only=True):
@@ -110,7 +112,7 @@ class Settings:
     mouse: bool = True
     readonly: bool = False
     slow_link: bool = False
-    """Two frames a second instead of ten. How fast a link is cannot be seen from here, so it has to be said."""
+    """``SLOW_FPS`` and ``SLOW_RATE`` hold. How fast the link to the terminal is cannot be seen from here."""
     fps: int = 10
     keymap: str = "k9s"
     """Name of a preset."""

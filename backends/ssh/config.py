@@ -102,17 +102,22 @@ class SshConfig:
         async with self._gate:
             if key not in self._known:
                 program = self._which("ssh") if self._program is None else self._program
-                self._known[key] = await self._look_up(program or "", host, user, port)
+                if program:
+                    self._known[key] = await self._told(program, host, user, port)
+                else:
+                    self._known[key] = await self._read(host, user, port)
         return self._known[key]
 
-    async def _look_up(self, program: str, host: str, user: str, port: int) -> SshSettings:
+    async def _told(self, program: str, host: str, user: str, port: int) -> SshSettings:
         if self._blocks is None:
-            self._blocks = Blocks(_ssh_home(self._home) if program else self._home, self._file)
+            self._blocks = Blocks(_ssh_home(self._home), self._file)
         blocks = self._blocks.signature(host)
-        if blocks is not None and (alike := self._alike.get((blocks, user, port))) is not None:
+        if blocks is None:
+            return await self._ask(program, host, user, port)
+        if (alike := self._alike.get((blocks, user, port))) is not None:
             return replace(alike, values={**alike.values, "host": (host,), "hostname": (host.lower(),)})
-        found = await (self._ask(program, host, user, port) if program else self._read(host, user, port))
-        if blocks is not None and _nameless(found, host):
+        found = await self._ask(program, host, user, port)
+        if _nameless(found, host):
             self._alike[blocks, user, port] = found
         return found
 

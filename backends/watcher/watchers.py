@@ -58,7 +58,7 @@ _QUIET, _HELD = 0.15, 3.0
 #: Nodes whose watcher is started at the same time.
 _AT_ONCE = 16
 #: Seconds for each node of the swarm that a new watcher waits: the lists of all nodes come before their figures.
-_CONNECTING = 0.01
+_WAIT_PER_NODE = 0.01
 #: Longest line that a node may send.
 _MOST = 32 << 20
 
@@ -146,7 +146,7 @@ class Watchers:
             linked, self._linked = self._linked, asyncio.Event()
             linked.set()
             if self._meeting is None:
-                self._meeting = self._loop.call_later(_CONNECTING * len(self._store.snapshot.nodes), self._met)
+                self._meeting = self._loop.call_later(_WAIT_PER_NODE * len(self._store.snapshot.nodes), self._met)
 
     def _met(self) -> None:
         self._meeting = None

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
-from backends.model import Key, Kind
+from backends.model import Container, Key, Kind
+from tests.tui.stage import live, make_app
+from tests.tui.test_app_start import shows, until
 from tui.screens.palette import closest
 
 MANY = [f"shop_worker.{number}" for number in range(10_000)]
@@ -28,3 +32,12 @@ def test_few_are_shown_and_the_closest_first() -> None:
 @pytest.mark.parametrize("query", ["]", "^", "\\", "[a-", ".*", "a b", "--", "&&", "漢"])
 def test_a_query_is_text(query) -> None:
     assert found(query, "plain", f"x{query}y") == [f"x{query}y"]
+
+
+async def test_a_name_with_many_equal_characters_is_found() -> None:
+    box = Container(id="c" * 64, name=f"runner-{'0' * 27}1-job")
+    app = make_app(replace(live(), containers={box.id: box}))
+    async with app.run_test(size=(120, 36)) as pilot:
+        await until(pilot, shows(app, "shop/web:1"))
+        await pilot.press("ctrl+p", *"r00000000000001")
+        await until(pilot, shows(app, "1-job  container"))

@@ -191,6 +191,14 @@ def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
         assert program.when(lambda data: "simulated" in screen(data), offset=offset)
 
 
+def test_a_window_that_is_back_at_its_size_is_painted_anew(terminal: TerminalProgram) -> None:
+    assert terminal.when(lambda data: "? help" in screen(data))
+    terminal.rest()
+    offset = terminal.written
+    terminal.process.send_signal(signal.SIGWINCH)
+    assert terminal.when(lambda data: screen(data).startswith(" dnet") and shown(data), offset=offset)
+
+
 def test_a_page_is_sent_once() -> None:
     # GIVEN a machine that finishes each page in time
     code = f"from tui.frame import driver; from tui.cli import main; driver._GATHER = 60; main({_RUN[3:]!r})"
@@ -216,7 +224,7 @@ def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path) -> Non
     code = (
         "import os; from tui.frame.driver import FrameDriver; from tui.cli import main\n"
         f"def free(self): return self._loop.time() + 0.01 if os.path.exists({str(taken)!r}) else 0.0\n"
-        f"FrameDriver._free = property(free, lambda self, _: None); main({_RUN[3:]!r})"
+        f"FrameDriver._free_at = property(free, lambda self, _: None); main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))

@@ -184,7 +184,7 @@ def tally(words: Mapping[str, int]) -> Line:
 
 def one_row(label: str, *value: str | Span | Line, cells: int, width: int = 10) -> Line:
     """A fact of a compact detail: one row, cut at its end."""
-    return cut_line((*fit(((label, "muted"),), width), *line(*value)), cells)
+    return cut_line((*fit(((label, "muted"),), max(width, len(label) + 1)), *line(*value)), cells)
 
 
 def host(address: str) -> str:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import re
+import signal
 from functools import cached_property
+from types import FrameType
 
 from textual.events import Key, Paste
 from textual.message import Message
@@ -22,7 +24,7 @@ _SOON = 0.005
 #: Seconds for which the frames of a new page are gathered at most, and between two looks whether it is complete.
 _GATHER, _LOOK = 0.08, 0.002
 #: Seconds of output that may be on their way over a slow link: one page, so that a key after it need not wait where the
-#: link is faster than thought.
+#: link is faster than ``rate``.
 _QUEUED = 1.0
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
 #: The pointer's shape, the clipboard, a bell, modes: these leave the cells alone.
@@ -45,7 +47,7 @@ class FrameDriver(LendingDriver):
 
     rate = float("inf")
     """Bytes a second that the link takes. Frames that come faster are sent as one, so that few queue up on the way."""
-    _free = _gathering = 0.0
+    _free_at = _gather_until = 0.0
     """Times until which the link is taken, and until which a new page may be waited for."""
     _next: asyncio.TimerHandle | None = None
 
@@ -75,7 +77,7 @@ class FrameDriver(LendingDriver):
         self._working.show_if_due(self._app.size.width)
 
     def _key_done(self) -> None:
-        if self._next is not None and self._loop.time() >= self._free:
+        if self._next is not None and self._loop.time() >= self._free_at:
             self._loop.call_later(_SOON, self._key_done)  # its page is still being gathered
         elif self._working.key_done():
             self.memory.forget_row(1)
@@ -88,7 +90,7 @@ class FrameDriver(LendingDriver):
     def gather(self) -> None:
         """Sends the next frames as one: Textual paints a new page up to four times before it stands."""
         if self._next is None:
-            self._gathering = self._loop.time() + _GATHER
+            self._gather_until = self._loop.time() + _GATHER
 
     def write(self, data: str) -> None:
         """Writes a frame as far as it is new, anything else as it is; except the first entry into the alternate
@@ -117,13 +119,30 @@ class FrameDriver(LendingDriver):
         self._next, now = None, self._loop.time()
         if self.left:
             return
-        if now < self._free or (now < self._gathering and not is_painted(self._app.screen)):
-            self._next = self._loop.call_at(max(self._free, now + _LOOK), self._send)
+        if now < self._free_at or (now < self._gather_until and not is_painted(self._app.screen)):
+            self._next = self._loop.call_at(max(self._free_at, now + _LOOK), self._send)
             return
-        self._gathering = 0.0
+        self._gather_until = 0.0
         if new := self.memory.changes():
-            self._free = max(self._free, now - _QUEUED) + len(new.encode(errors="replace")) / self.rate
+            self._free_at = max(self._free_at, now - _QUEUED) + len(new.encode(errors="replace")) / self.rate
             super().write(_SYNC_START + new + _SYNC_END if self._syncs else new)
+
+    def start_application_mode(self) -> None:
+        """Also hears of a window that is back at its size before anybody looked: the terminal may have cut its rows."""
+        super().start_application_mode()
+        tell_app = signal.getsignal(signal.SIGWINCH)
+
+        def resized(number: int, frame: FrameType | None) -> None:
+            if callable(tell_app):
+                tell_app(number, frame)
+            self._loop.call_soon_threadsafe(self._resized)
+
+        signal.signal(signal.SIGWINCH, resized)
+
+    def _resized(self) -> None:
+        if not self.held and self._get_terminal_size() == self._app.size:
+            self.memory.forget()
+            self._repaint()
 
     def resume_application_mode(self) -> None:
         """Somebody else drew on the terminal meanwhile."""

@@ -75,10 +75,11 @@ class Everything(Provider):
             text = f"{action.title} {action.verb}".strip()
             if (score := matcher.match(text)) > 0:
                 yield Hit(score, Content(_shown(action)), partial(self._run, action), help=clean(action.help))
-        for name, key in closest(query, names(self._main.cluster.snapshot, NAMED)):
-            shown = f"{clean(name)}  {key.kind.value}"
-            if (score := matcher.match(name)) > 0:
-                yield Hit(score * 0.9, Content(shown), partial(self._open, key, name), help="Goes to it.")
+        for rank, (name, key) in enumerate(closest(query, names(self._main.cluster.snapshot, NAMED))):
+            # Textual's matcher tries every placement of scattered letters: seconds, for a name with a row of zeros.
+            score = 0.9 * matcher.match(name) if query.lower() in name.lower() else 1 / (rank + 1)
+            shown = Content(f"{clean(name)}  {key.kind.value}")
+            yield Hit(score, shown, partial(self._open, key, name), help="Goes to it.")
 
     def _open(self, key: Key, name: str) -> None:
         main = self._main

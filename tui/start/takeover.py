@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from textual.events import Event
 
 from backends.api import Cluster
+from tui.config import SLOW_RATE
 from tui.frame.driver import FrameDriver
 from tui.screens.painting import is_busy, paint_all
 from tui.start.opening import Opening
@@ -19,8 +20,6 @@ if TYPE_CHECKING:
 
 #: Looks, a millisecond apart, after which the takeover goes on without what it waits for.
 _LOOKS = 200
-#: Bytes a second that 64 kbit/s leave beside SSH and TCP.
-_SLOW_LINK = 7000
 
 
 class Takeover:
@@ -46,7 +45,7 @@ class Takeover:
         driver.memory, driver.keyboard = self._opening.memory, self._opening.keyboard
         driver.held = True
         if self._opening.config.slow_link:
-            driver.rate = _SLOW_LINK
+            driver.rate = SLOW_RATE
 
     async def run(self, screen: MainScreen) -> None:
         """Shows the app's own picture once that is complete, then does the keys one by one."""

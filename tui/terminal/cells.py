@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from tui.terminal.sgr import blank_style
+from tui.text import fit
 
 _STYLE = re.compile(r"\x1b\[([0-9;]*)m")
 #: Characters that every terminal draws one cell wide. Any other may be wider or narrower on the screen than thought,
@@ -59,6 +60,10 @@ class Styles:
             self.of[mark] = style
         return mark
 
+    def blank(self, mark: str) -> str:
+        """Returns the mark that blanks have in the style of a mark."""
+        return self.mark(blank_style(self.of[mark]))
+
     def cells(self, text: str) -> Cells | None:
         """Reads a text; ``None`` where it has more than styles and simple characters."""
         if text in self._texts:
@@ -82,6 +87,11 @@ class Styles:
         return found
 
 
+def width(text: str) -> int:
+    """Returns the cells that Textual takes a text with styles to have."""
+    return fit.width(_STYLE.sub("", text))
+
+
 def differing(old: Cells, new: Cells) -> Iterator[tuple[int, Cells]]:
     """Yields start and cells of each run of whole words in which known cells of ``new`` differ from ``old``; near ones
     are one. Whole words, since whoever reads along (a recording, a screen reader) reads words."""
@@ -89,11 +99,11 @@ def differing(old: Cells, new: Cells) -> Iterator[tuple[int, Cells]]:
         return
     for known in _KNOWN.finditer(new.text):
         cells = new.part(*known.span())
-        for start, end in _runs(old.part(*known.span()), cells):
+        for start, end in _changed_words(old.part(*known.span()), cells):
             yield known.start() + start, cells.part(start, end)
 
 
-def _runs(old: Cells, new: Cells) -> Iterator[tuple[int, int]]:
+def _changed_words(old: Cells, new: Cells) -> Iterator[tuple[int, int]]:
     text = new.text
     start, end = -1, -1
     for at, (was, char, had, mark) in enumerate(zip(old.text, text, old.marks, new.marks, strict=True)):

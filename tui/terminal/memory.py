@@ -13,7 +13,7 @@ import re
 
 from msgspec import Struct
 
-from tui.terminal.cells import Cells, Styles, differing
+from tui.terminal.cells import Cells, Styles, differing, width
 from tui.terminal.pen import Pen
 
 _MOVE = re.compile(r"\x1b\[(\d+);(\d+)H")
@@ -40,7 +40,7 @@ class ScreenMemory:
         self._rows: dict[int, _Row] = {}
         self._due: dict[int, Pieces] = {}
         self._cursor = self._cursor_due = ""
-        self._height = 0
+        self._size = (0, 0)
         self.whole = False
         """Whether the frames noted since the last changes have the whole screen."""
 
@@ -54,16 +54,20 @@ class ScreenMemory:
         self._rows.pop(y, None)
 
     def note(self, frame: str, height: int = 0) -> None:
-        """Takes a frame. It has the whole screen if it writes each of ``height`` rows in one piece."""
+        """Takes a frame, and drops the unsent pieces that it covers. It has the whole screen if it writes each of
+        ``height`` rows in one piece."""
         words = _MOVE.split(frame)
         moves = zip(words[1::3], words[2::3], words[3::3], strict=True)
         pieces = [(int(y), int(x), text) for y, x, rest in moves if (text := rest.rstrip("\n"))]
         if height and [(y, x) for y, x, _ in pieces] == [(y + 1, 1) for y in range(height)]:
-            if self._height not in (0, height):
-                self.forget()  # terminals move their rows when they become lower
-            self._due, self._height, self.whole = {}, height, True
+            size = (width(pieces[0][2]), height)
+            if self._size not in ((0, 0), size):
+                self.forget()  # terminals cut and move their rows when they become smaller
+            self._due, self._size, self.whole = {}, size, True
         for y, x, text in pieces:
-            self._due.setdefault(y, []).append((x, text))
+            before = self._due.get(y, [])
+            end = x + width(text) if before else 0
+            self._due[y] = [*((at, old) for at, old in before if at < x or at + width(old) > end), (x, text)]
         self._cursor_due = f"\x1b[{words[-3]};{words[-2]}H" if not words[-1] else ""
 
     def changes(self) -> str:

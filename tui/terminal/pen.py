@@ -70,11 +70,11 @@ class Pen:
         self._width = max(len(cells.text) for cells in rows.values())
         grounds = {y: self._ground(cells) for y, cells in rows.items()}
         self._erase(grounds)
-        runs: dict[str, list[tuple[int, int, int]]] = defaultdict(list)
+        stretches: dict[str, list[tuple[int, int, int]]] = defaultdict(list)
         for y, cells in rows.items():
-            for mark, start, end in self._runs(cells, grounds[y]):
-                runs[mark].append((y, start, end))
-        for alike in sorted(runs.values(), key=len, reverse=True):
+            for mark, start, end in self._stretches(cells, grounds[y]):
+                stretches[mark].append((y, start, end))
+        for alike in sorted(stretches.values(), key=len, reverse=True):
             for y, start, end in alike:
                 self.write(y, start + 1, rows[y].part(start, end))
         self._width = 0
@@ -91,6 +91,7 @@ class Pen:
         self._move(1, 1)
         self._use_background(self._styles.of[usual])
         self._out.append("\x1b[J")
+        # Adjacent rows of one background. Lines do not wrap, so the cursor stays in the last column.
         for (ground, _), band in groupby(enumerate(grounds), lambda row: (grounds[row[1]], row[1] - row[0])):
             ys = [y for _, y in band]
             self._use_background(self._styles.of[ground])
@@ -101,25 +102,23 @@ class Pen:
             self._out.append(_DOWN.join(" " * len(ys)))
             self._at = None
 
-    def _runs(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Returns mark, start and end of the runs of one style that a row erased in ``ground`` lacks. They include
-        blanks of their background where a move would be no shorter."""
+    def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
+        """Returns mark, start and end of what has to be written into a row that is erased in ``ground``. Words of one
+        style with a few blanks between them, as ``up 3 h``, are one stretch."""
         found: list[tuple[str, int, int]] = []
-        blank = ""
         for run in _RUN.finditer(cells.marks):
             mark, (start, end) = run[1], run.span()
-            if mark in (UNKNOWN, ground) and not cells.text[start:end].strip(" " + UNKNOWN):
+            blank = cells.text[start:end].isspace()
+            if mark == UNKNOWN or (blank and mark == ground):
                 continue
             last, began, ended = found[-1] if found else ("", 0, 0)
-            if mark != blank or cells.text[start:end].strip(" "):
-                blank = self._styles.mark(blank_style(self._styles.of[mark]))
-            elif start == ended:
-                mark = last
-            near = start - ended <= GAP and not cells.marks[ended:start].strip(blank) and blank == ground
-            if mark == last and (start == ended or near):
-                found[-1] = (mark, began, end)
+            near = start - ended <= GAP and not cells.marks[ended:start].strip(self._styles.blank(mark))
+            if not found:
+                found.append((mark, 0 if near else start, end))
+            elif near and mark == (self._styles.blank(last) if blank else last):
+                found[-1] = (last, began, end)
             else:
-                found.append((mark, 0 if near and not found else start, end))
+                found.append((mark, start, end))
         return found
 
     def _move(self, y: int, x: int) -> None:

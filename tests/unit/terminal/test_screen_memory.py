@@ -136,6 +136,20 @@ def test_what_is_written_over_before_it_is_sent_costs_nothing() -> None:
     assert memory.changes() == ""
 
 
+def test_of_a_row_of_uncertain_width_only_the_last_is_sent() -> None:
+    memory = ScreenMemory()
+    for number in range(9):
+        memory.note(frame(piece(3, 1, (f"日本 {number}", ""))))
+    assert memory.changes() == "\x1b[1;3H日本 8\x1b[1;1H"
+
+
+def test_a_window_that_was_narrower_meanwhile_is_painted_anew() -> None:
+    memory = ScreenMemory(erases=True)
+    send(memory, FULL, HEIGHT)
+    memory.note(frame(*(piece(1, y + 1, ("cut", "")) for y in range(HEIGHT))), HEIGHT)
+    assert cells_of(send(memory, FULL, HEIGHT)) == cells_of(FULL)
+
+
 def test_a_repaint_names_each_colour_once() -> None:
     rows = (piece(1, y + 1, ("name".ljust(15), "38;5;253"), ("state".ljust(15), "38;5;78")) for y in range(HEIGHT))
     sent = send(ScreenMemory(erases=True), frame(*rows), HEIGHT)
@@ -178,7 +192,7 @@ def cut(x: int, y: int, spans: list[tuple[str, str]]) -> str:
     return piece(x, y, *((text[: max(0, WIDTH - at)], style) for (text, style), at in zip(spans, starts, strict=False)))
 
 
-texts = st.text("ab ─●", min_size=1, max_size=8) | st.sampled_from((" " * 12, " ", "a" * 9, "漢"))
+texts = st.text("ab ─●", min_size=1, max_size=8) | st.sampled_from((" " * 12, " ", "a" * 9, "ł"))
 styles = st.sampled_from((*STYLES, "7;31", "42"))
 spans = st.lists(st.tuples(texts, styles), min_size=1, max_size=6)
 parts_of_screen = st.lists(st.builds(cut, st.integers(1, 25), st.integers(1, HEIGHT), spans), min_size=1, max_size=3)

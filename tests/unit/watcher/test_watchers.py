@@ -111,7 +111,7 @@ async def test_nodes_are_read_often_while_their_figures_are_on_screen() -> None:
 
 
 async def test_a_node_that_connects_is_read_after_the_others_had_time_to(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_CONNECTING", 0.1)
+    monkeypatch.setattr(watchers, "_WAIT_PER_NODE", 0.1)
     nodes = Nodes()
     made = nodes.watchers()
     made.watch(Interest(load=True))

@@ -222,8 +222,8 @@ def in_short(moment: Moment, cells: int) -> tuple[Line, ...]:
     q = quorum(s)
     parts: list[Line] = []
     if q.word != "unknown":
-        said = f"{q.reachable} of {q.managers}, {survives(moment).removesuffix(' manager').removesuffix(' managers')}"
-        parts.append(line(judged(q.word, said)))
+        spare = f"survives the loss of {q.survives}" if q.held and q.survives else survives(moment)
+        parts.append(line(judged(q.word, f"{q.reachable} of {q.managers}, {spare}")))
     if q.leader is not None:
         here = ", this node" if q.leader.id == s.node_id else ""
         parts.append(line(("leader ", "muted"), (sym("leader"), "accent"), f" {q.leader.name}{here}"))
