@@ -18,6 +18,8 @@ from backends.state.feed.asks import (
     GAP,
     GAP_FACTOR,
     IN_FLOOD,
+    LARGE_CROWD,
+    LONG_GAP,
     MOST_IDS,
     NEVER,
     PROBE_FIRST,
@@ -174,7 +176,8 @@ class Agenda:
             if kind.busy or not self._wanted(name):
                 continue
             crowded = len(kind.dirty) > CROWD and not kind.again
-            floor = max(kind.asked + max(CROWDED_GAP if crowded else GAP, GAP_FACTOR * kind.took), kind.not_before)
+            gap = GAP if not crowded else LONG_GAP if kind.came_before > LARGE_CROWD else CROWDED_GAP
+            floor = max(kind.asked + max(gap, GAP_FACTOR * kind.took), kind.not_before)
             if floor > now + _SLACK and (crowded or (name is Kind.TASK and self.tasks.crowded)):
                 found.append((floor, Ask(name)))  # what exactly is asked is worked out when it is time
                 continue

@@ -18,6 +18,8 @@ from backends.state.fold.inputs import Scope
 GAP = 1.0
 #: The same while more than ``CROWD`` objects wait to be asked for: an engine that filters looks at all that it has.
 CROWDED_GAP, CROWD = 2.0, 50
+#: Reports between two requests from which the next waits for so many seconds: each means a pass over all that wait.
+LARGE_CROWD, LONG_GAP = 250, 4.0
 #: Known objects that are not on screen in one request, while crowd follows crowd. The others wait until it is calmer,
 #: or for the next whole listing.
 IN_FLOOD = 10

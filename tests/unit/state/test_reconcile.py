@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 from itertools import pairwise
 
+import pytest
+
 from backends.api import Interest
 from backends.model import EMPTY, Container, Key, Kind, Network, Service, Snapshot, Value, Volume
 from backends.state.feed.agenda import Agenda
@@ -298,6 +300,19 @@ def test_in_a_flood_what_is_new_or_on_screen_comes_first_and_the_rest_after_it()
     assert {"new4", "c999"} <= asked[-1]
     asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
     assert len(frozenset().union(*asked)) == 1005
+
+
+def test_a_greater_flood_is_asked_for_half_as_often() -> None:
+    round = Round(Kind.CONTAINER)
+    round.sizes[Kind.CONTAINER] = 13_000_000
+    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(3000)))
+    round.run(5)
+    times = []
+    for turn in range(10):
+        ids = [f"c{300 * turn + n}" for n in range(300)]
+        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
+        times += [at for at, _ in of(Kind.CONTAINER, round.run(1))]
+    assert [later - earlier for earlier, later in pairwise(times)] == pytest.approx([4.0, 4.0])
 
 
 def test_after_a_flood_of_removed_containers_the_others_are_still_asked_for() -> None:
