@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import json
 import os
+import time
 from collections.abc import Callable
+from types import SimpleNamespace
 
 import pytest
 
+from backends.fake.clock import FixedClock
 from backends.state.alarms import RULES
 from tui import cli
 from tui.headless import arguments, check, program
@@ -44,7 +47,11 @@ def run(capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> R
         (["--scene", "no-quorum", "check", "replicas"], 3, "UNKNOWN The swarm has no leader"),
     ],
 )
-def test_a_check_is_one_line_and_a_code(run: Run, words: list[str], code: int, line: str) -> None:
+def test_a_check_is_one_line_and_a_code(
+    run: Run, words: list[str], code: int, line: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # GIVEN the day of the scenes, 61 days before their certificate ends
+    monkeypatch.setattr(check, "time", SimpleNamespace(time=FixedClock(), monotonic=time.monotonic))
     # WHEN a swarm is checked
     found, out = run(*words)
     # THEN both say the same
