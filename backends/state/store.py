@@ -49,6 +49,8 @@ class EventRing:
         self._unnoted: deque[Event] = deque(maxlen=self._memory)
         """Events that are not in ``_seen`` yet: as long as each is newer than all before it, nobody asks."""
         self._newest = 0.0
+        self._last_late = 0
+        """``total`` after the last event that did not arrive in order."""
 
     @property
     def total(self) -> int:
@@ -76,6 +78,7 @@ class EventRing:
                 ordered.append(event)
             else:
                 insort(ordered, event, key=_ORDER)
+                self._last_late = self._total + added
             if event.time > self._newest:
                 self._newest = event.time
             self._arrived.append(event)
@@ -97,7 +100,8 @@ class EventRing:
         if count <= 0:
             return []
         new = list(islice(reversed(self._arrived), count))[::-1]
-        new.sort(key=_ORDER)
+        if self._last_late > total:
+            new.sort(key=_ORDER)
         return new
 
 

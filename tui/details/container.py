@@ -24,10 +24,9 @@ from tui.text.span import Line, line
 def container_name(container: Container, snapshot: Snapshot) -> str:
     """Short name: ``webapp1.2`` for a task's container, else the container's own."""
     known = relations(snapshot)
-    task = known.task_of(container) if snapshot.tasks else None
-    if task is not None:
-        return known.task_name(task)
-    return known.short_name(container.name, container.task_id) or container.id[:12]
+    name = known.short_name(container.name, container.task_id)
+    task = known.task_of(container) if name == container.name else None  # it was renamed, or is no replica
+    return known.task_name(task) if task is not None else name or container.id[:12]
 
 
 def is_past(container: Container, snapshot: Snapshot) -> bool:

@@ -86,9 +86,10 @@ def _row(snapshot: Snapshot, place: Place, key: Key) -> ContainerRow | None:
 
 
 def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
-    """Changed containers, and those of changed tasks and services; a node touches all, and so does our own engine,
-    which names the machine outside of a swarm."""
-    if Kind.NODE in changes.kinds or (snapshot.engine is not None and snapshot.engine.key in changes.keys):
+    """Changed containers, and those of changed tasks; a node touches all, and so does our own engine where it names
+    the machine."""
+    engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
+    if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
         return None
     keys: set[Key] = set()
     for key in changes.keys:
@@ -99,9 +100,6 @@ def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | 
             container = relations(snapshot).container_of(task) if task else None
             if container is not None:
                 keys.add(container.key)
-        elif key.kind is Kind.SERVICE:
-            tasks = relations(snapshot).tasks_of(key.id)
-            keys |= {container.key for task in tasks if (container := relations(snapshot).container_of(task))}
     return keys
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterable
 from itertools import islice
 
@@ -77,6 +78,9 @@ class Agenda:
     # -- being told -------------------------------------------------------------------------------------
 
     def watch(self, interest: Interest) -> None:
+        if interest.kept != self.interest.kept:
+            containers = self._kinds[Kind.CONTAINER]
+            containers.maybe_pressing.update(containers.dirty)
         self.interest = interest
 
     def mark(self, dirty: Iterable[Dirty], snapshot: Snapshot, now: float) -> None:
@@ -217,26 +221,25 @@ class Agenda:
         if name in (Kind.CONTAINER, Kind.SERVICE) and min(kind.came, kind.came_before) > CROWD:
             if whole[0] <= kind.asked:
                 return whole
-            dirty = self._pressing(name, dirty, snapshot) | seen
+            dirty = self._pressing(name, kind, snapshot) | seen
         if name in (Kind.IMAGE, Kind.SWARM, Kind.ENGINE) or worth_all(len(dirty), TYPICAL[name], kind.size):
             return due, Ask(name)
         # Objects that were removed meanwhile need no question.
         as_of = snapshot.as_of
         known = snapshot.containers if name is Kind.CONTAINER else None
         ids = frozenset(id for id in dirty if known is None or id in known or Key(name, id) not in as_of)
-        for id in [i for i in dirty if i not in ids]:
-            del kind.dirty[id]
-            kind.newest.pop(id, None)
+        kind.settle([id for id in dirty if id not in ids], math.inf)
         if not ids and kind.dirty:
             return self._kind(name, kind, snapshot)  # all that were pressing are gone: the others are next
         if len(ids) > MOST_IDS:
             ids = frozenset(sorted(ids, key=lambda id: kind.dirty.get(id, NEVER))[:MOST_IDS])
         return min((due, Ask(name, Scope(ids=ids))), repair, key=_when) if ids else repair
 
-    def _pressing(self, name: Kind, dirty: Collection[str], snapshot: Snapshot) -> set[str]:
+    def _pressing(self, name: Kind, kind: Turn, snapshot: Snapshot) -> set[str]:
         """Returns what is asked for in a flood: new objects, containers on screen, and a few that have waited long."""
         known, shown = snapshot.containers if name is Kind.CONTAINER else snapshot.services, self.interest.kept
-        return {*islice(dirty, IN_FLOOD), *[id for id in dirty if id not in known or id[:ID_LENGTH] in shown]}
+        kind.maybe_pressing = {id for id in kind.maybe_pressing if id not in known or id[:ID_LENGTH] in shown}
+        return {*islice(kind.dirty, IN_FLOOD), *kind.maybe_pressing}
 
     @property
     def aside(self) -> float:
@@ -270,7 +273,7 @@ class Agenda:
         if Kind.TASK in self.interest.kinds:
             listed = kind.whole == NEVER or kind.again
             whole = kind.not_before if listed else kind.whole + TASKS.interval(kind.size)
-        when, services = self.tasks.due(now, snapshot, self.interest.services)
+        when, services = self.tasks.due(now, snapshot, self.interest.services, self._kinds[Kind.SERVICE].flooded)
         if when is not None and (whole is None or when < whole):
             return when, Ask(Kind.TASK, Scope(services=frozenset(services)))
         return None if whole is None else (whole, Ask(Kind.TASK))
@@ -346,3 +349,4 @@ class Agenda:
         elif ask.kind is not Kind.TASK:
             for id in ask.scope.ids:
                 kind.dirty.setdefault(id, now)
+            kind.maybe_pressing.update(ask.scope.ids)

@@ -18,8 +18,8 @@ from backends.state.fold.inputs import Scope
 GAP = 1.0
 #: The same while more than ``CROWD`` objects wait to be asked for: an engine that filters looks at all that it has.
 CROWDED_GAP, CROWD = 2.0, 50
-#: Reports between two requests from which the next waits for so many seconds: each means a pass over all that wait.
-LARGE_CROWD, LONG_GAP = 250, 4.0
+#: Reports between two requests from which the next waits for so many seconds.
+LARGE_CROWD, LONG_GAP = 150, 4.0
 #: Known objects that are not on screen in one request, while crowd follows crowd. The others wait until it is calmer,
 #: or for the next whole listing.
 IN_FLOOD = 10
@@ -140,6 +140,8 @@ class Turn:
     """IDs reported by events, with the time of the first event."""
     newest: dict[str, float] = field(default_factory=dict)
     """The same with the time of the newest event, which may be missing in an answer that covers the first one."""
+    maybe_pressing: set[str] = field(default_factory=set)
+    """Those of ``dirty`` that may be new or on screen: in a flood the others are thousands."""
     came: int = 0
     came_before: int = 0
     """Reports of objects since the last request, and between the last two."""
@@ -149,6 +151,11 @@ class Turn:
     """Seconds that the last answer took."""
     failures: int = 0
     not_before: float = NEVER
+
+    @property
+    def flooded(self) -> bool:
+        """True while a crowd of reports came before the last request, and another one waits."""
+        return min(self.came_before, len(self.dirty)) > CROWD
 
     def want(self, now: float) -> None:
         """Calls for a whole listing."""
@@ -166,6 +173,7 @@ class Turn:
         """Notes that an event reported the object."""
         self.dirty.setdefault(id, now)
         self.newest[id] = now
+        self.maybe_pressing.add(id)
         self.came += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
@@ -178,8 +186,10 @@ class Turn:
                 self.dirty[id] = self.newest[id] = newest
             else:
                 del self.dirty[id]
+                self.maybe_pressing.discard(id)
 
     def clean(self) -> None:
         """Forgets all reported changes."""
         self.dirty.clear()
         self.newest.clear()
+        self.maybe_pressing.clear()

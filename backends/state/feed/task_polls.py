@@ -55,17 +55,21 @@ class TaskPolls:
         size = (self._size or 5.0 * TYPICAL[Kind.TASK]) * min(services, MOST_SERVICES)
         return share.interval(int(size))
 
-    def due(self, now: float, snapshot: Snapshot, seen: frozenset[str]) -> tuple[float | None, tuple[str, ...]]:
+    def due(
+        self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
+    ) -> tuple[float | None, tuple[str, ...]]:
         """Returns (time of the next poll, services to ask for then); ``(None, ())`` where there is nothing to poll.
-        ``seen`` are the services whose tasks are on screen."""
+        ``seen`` are the services whose tasks are on screen. While ``flooded`` with changes of services, only those
+        and the ones short of replicas are read: the others would have changed again before their turn."""
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
         on_screen, seen = seen, seen & services.keys() - self._hot.keys()
-        short = set(_SHORT.ids(services, "")) - seen - self._hot.keys()
+        all_short = _SHORT.ids(services, "")
+        short = set(all_short) - seen - self._hot.keys()
         when: dict[str, float] = {}
         # Of hundreds, a few at a time and each in its turn: large answers keep keys waiting.
-        flood = len(self._asked_for) > MOST_HOT
-        hot = on_screen & self._hot.keys() if flood else self._hot.keys()
+        hundreds = flooded or len(self._asked_for) > MOST_HOT
+        hot = on_screen & self._hot.keys() if hundreds else self._hot.keys()
         for share, members in ((TASKS_HOT, hot), (TASKS_SEEN, seen), (TASKS_SHORT, short)):
             pace, read = self.pace(len(members), share), self._read
             if members is not short:
@@ -78,11 +82,12 @@ class TaskPolls:
                 when[id] = read.get(id, NEVER) + min(share.longest, pace * patience)
         # A few changed services are read at once; many that change all the time, at the pace of a rollout.
         if self.crowded:
-            most = MANY_SERVICES if flood else min(MOST_SERVICES, len(self._asked_for))
+            most = MANY_SERVICES if hundreds else min(MOST_SERVICES, len(self._asked_for))
             hold = self._crowd_asked + self.pace(most, TASKS_HOT)
             when = {id: at for id, at in when.items() if id not in self._asked_for}
-            longest = islice(filter(services.__contains__, self._asked_for), most)
-            when.update(dict.fromkeys(longest, max(hold, min(self._asked_for.values()))))
+            wanted = all_short if flooded else services
+            if longest := list(islice(filter(wanted.__contains__, self._asked_for), most)) if wanted else []:
+                when.update(dict.fromkeys(longest, max(hold, min(self._asked_for[id] for id in longest))))
             when.update({id: self._asked_for[id] for id in on_screen & self._asked_for.keys()})
         else:
             when.update(self._asked_for)

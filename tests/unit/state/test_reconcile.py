@@ -287,19 +287,54 @@ def test_over_a_slow_way_one_question_is_open_at_a_time() -> None:
 
 def test_in_a_flood_what_is_new_or_on_screen_comes_first_and_the_rest_after_it() -> None:
     round = Round()
-    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), kept=frozenset({"c999"})))
+    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), kept=frozenset({"c499"})))
     round.sizes[Kind.CONTAINER] = 13_000_000
-    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(1000)))
+    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(500)))
     round.run(5)
     asked: list[frozenset[str]] = []
     for turn in range(5):
-        ids = [*(f"c{200 * turn + n}" for n in range(200)), f"new{turn}"]
+        ids = [*(f"c{100 * turn + n}" for n in range(100)), f"new{turn}"]
         round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
         asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
-    assert [len(ids) for ids in asked] == [201, *[IN_FLOOD + 1] * 3, IN_FLOOD + 2]
-    assert {"new4", "c999"} <= asked[-1]
+    assert [len(ids) for ids in asked] == [101, *[IN_FLOOD + 1] * 3, IN_FLOOD + 2]
+    assert {"new4", "c499"} <= asked[-1]
     asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
-    assert len(frozenset().union(*asked)) == 1005
+    assert len(frozenset().union(*asked)) == 505
+
+
+def test_in_a_flood_a_container_that_is_scrolled_to_is_asked_for_next() -> None:
+    round = Round(Kind.CONTAINER)
+    round.sizes[Kind.CONTAINER] = 13_000_000
+    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(400)))
+    round.run(5)
+    asked = []
+    for turn in range(4):
+        if turn == 3:
+            round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), kept=frozenset({"c190"})))
+        ids = [f"c{100 * turn + n}" for n in range(100)]
+        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
+        asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
+    assert ["c190" in ids for ids in asked] == [False, False, False, True]
+
+
+def test_in_a_flood_of_service_updates_tasks_are_read_only_of_who_is_short_or_on_screen() -> None:
+    round = Round(services=["s500"])
+    round.sizes[Kind.SERVICE] = 3_000_000
+    services = [Service(id=f"s{n}", replicas=1, running=int(n != 600), has_counts=True) for n in range(1000)]
+    round.know(Kind.SERVICE, *services)
+    round.run(5)
+
+    def read(asked: list[tuple[float, Ask]]) -> set[str]:
+        return {id for _, scope in of(Kind.TASK, asked) if scope for id in scope.services}
+
+    turns = []
+    for turn in range(10):
+        ids = [f"s{100 * turn + n}" for n in range(100)]
+        dirty = [one for id in ids for one in (Dirty(Kind.SERVICE, "id", id), Dirty(Kind.TASK, "service", id))]
+        round.agenda.mark(dirty, round.snapshot, round.now)
+        turns.append(round.run(1))
+    assert read([one for turn in turns[3:] for one in turn]) == {"s500", "s600"}
+    assert len(read([*turns[0], *turns[1], *turns[2], *round.run(600)])) == 1000
 
 
 def test_a_greater_flood_is_asked_for_half_as_often() -> None:
@@ -325,7 +360,7 @@ def test_after_a_flood_of_removed_containers_the_others_are_still_asked_for() ->
     gone = [f"gone{n}" for n in range(200)]
     round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in (*gone, "stays")], round.snapshot, round.now)
     removed = replace(round.snapshot, as_of={Key(Kind.CONTAINER, id): 1.0 for id in gone})
-    asks = round.agenda.next(round.now + 3, removed)[1]
+    asks = round.agenda.next(round.now + 5, removed)[1]
     assert [ask.scope.ids for ask in asks if ask.kind is Kind.CONTAINER] == [{"stays"}]
 
 

@@ -151,17 +151,17 @@ def test_a_container_that_changes_touches_one_row() -> None:
     assert affected(world(), Place("containers"), changes) == {key}
 
 
-def test_containers_follow_their_service_and_their_link() -> None:
-    # GIVEN a container of a service
-    snapshot = world()
-    container = next(c for c in snapshot.containers.values() if c.service_id in snapshot.services)
-    affected = TABLES["containers"].affected
-    assert affected is not None
-    # WHEN the service is listed, by which its containers are named THEN their rows change
-    changes = Changes(frozenset({Key(Kind.SERVICE, container.service_id)}), frozenset({Kind.SERVICE}))
-    assert container.key in (affected(snapshot, Place("containers"), changes) or ())
+def test_containers_are_named_without_their_service_and_follow_their_link() -> None:
+    # GIVEN containers of services THEN their rows are the same before the services are listed
+    snapshot, spec, place = world(), TABLES["containers"], Place("containers")
+    assert any(c.task_id in snapshot.tasks for c in snapshot.containers.values())
+    assert list(spec.rows(world(services={}), place)) == list(spec.rows(snapshot, place))
+    # WHEN the engine counts its containers anew THEN no row is made anew, unless it names the machine
+    changes = Changes(frozenset({snapshot.engine.key}), frozenset({Kind.ENGINE}), links=True)
+    assert spec.affected(snapshot, place, changes) == set()
+    assert spec.affected(world(nodes={}), place, changes) is None
     # WHEN a node is lost THEN every row may be old
-    model = TableModel(TABLES["containers"], Place("containers"))
+    model = TableModel(spec, place)
     model.set(Moment(snapshot, 0.0))
     rows = dict(model.rows)
     assert model.update(Moment(snapshot, 0.0), Changes(links=True)).everything
