@@ -4,6 +4,7 @@ while they are open; event streams, which are always open and mostly quiet, shar
 from __future__ import annotations
 
 import asyncio
+import sys
 import threading
 import time
 from collections import deque
@@ -171,8 +172,9 @@ REST = 0.05
 FLOOD_REST, _FLOOD_BYTES = 0.2, 20_000
 #: Seconds of such rests that are skipped first, so that a short burst is read at once.
 _EAGER = 1.5
-#: Bytes that may have filled a socket (on macOS), and the seconds in which the engine then sends what it held back.
-_FULL, _REFILL = 8_000, 0.004
+#: Bytes that may have filled a socket (on Linux the smallest events take 33 kB), and the seconds in which the engine
+#: then sends what it held back.
+_FULL, _REFILL = 24_000 if sys.platform == "linux" else 8_000, 0.004
 #: Bytes after which other streams get their turn.
 _TURN = 256_000
 #: Maximum of waiting events: at a thousand a second, 20 s without a reader.
