@@ -39,10 +39,10 @@ def table(quick: bool = False, alone: bool = False) -> None:
             _row("one event to paint", (_ms(measure.percentile(one.event, 0.5)) for one in found))
             _row("bytes to the terminal for it", (f"{measure.median(one.row_bytes):,.0f}" for one in found))
     if not quick:
-        # Long enough for each kind to be listed whole once.
-        long = measure.sample(DNET, 10_000, 1000, keys=0, window=330)
+        # Long enough for each kind to be listed whole twice.
+        long = measure.sample(DNET, 10_000, 1000, keys=0, window=900)
         _row(
-            "1,000 events/s for 330 s: CPU, memory", (*[""] * (len(cases) - 1), f"{long.cpu:.1f} %, {long.rss:.0f} MB")
+            "1,000 events/s for 15 minutes: CPU, memory", (*[""] * (len(cases) - 1), f"{long.cpu:.1f} %, {long.rss:.0f} MB")
         )
 
 

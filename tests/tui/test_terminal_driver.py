@@ -218,13 +218,20 @@ def test_a_page_is_sent_once() -> None:
             assert program.since(offset).count(b"\x1b[J") == 1
 
 
-def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "holding",
+    [
+        "FrameDriver._free_at = property(lambda self: self._loop.time() + 0.01 if taken() else 0.0, lambda *_: None)",
+        "Backlog.is_long = lambda self: taken()",
+    ],
+    ids=["slow_link", "backlog"],
+)
+def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path, holding: str) -> None:
     # GIVEN a link that is taken until the test frees it
     taken = tmp_path / "taken"
     code = (
-        "import os; from tui.frame.driver import FrameDriver; from tui.cli import main\n"
-        f"def free(self): return self._loop.time() + 0.01 if os.path.exists({str(taken)!r}) else 0.0\n"
-        f"FrameDriver._free_at = property(free, lambda self, _: None); main({_RUN[3:]!r})"
+        "import os; from tui.frame.driver import Backlog, FrameDriver; from tui.cli import main\n"
+        f"def taken(): return os.path.exists({str(taken)!r})\n{holding}; main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import re
 import signal
-from functools import cached_property
+from functools import cached_property, partial
 from types import FrameType
 
 from textual.events import Key, Paste
 from textual.message import Message
 
 from tui.screens.painting import is_painted, paint_row
+from tui.terminal.backlog import Backlog, ssh_connection, tcp_progress
 from tui.terminal.driver import LendingDriver
 from tui.terminal.memory import ScreenMemory
 from tui.terminal.working import WorkingSign
@@ -26,6 +28,8 @@ _GATHER, _LOOK = 0.08, 0.002
 #: Seconds of output that may be on their way over a slow link: one page, so that a key after it need not wait where the
 #: link is faster than ``rate``.
 _QUEUED = 1.0
+#: Seconds between two looks at a long backlog.
+_DRAIN = 0.02
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
 #: The pointer's shape, the clipboard, a bell, modes: these leave the cells alone.
 _HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
@@ -55,6 +59,10 @@ class FrameDriver(LendingDriver):
     def memory(self) -> ScreenMemory:
         """The cells on the terminal."""
         return ScreenMemory()
+
+    @cached_property
+    def _backlog(self) -> Backlog:
+        return Backlog(partial(tcp_progress, ssh_connection(os.environ, 1)))
 
     @cached_property
     def _working(self) -> WorkingSign:
@@ -119,12 +127,16 @@ class FrameDriver(LendingDriver):
         self._next, now = None, self._loop.time()
         if self.left:
             return
+        if self._backlog.is_long():
+            self._free_at = max(self._free_at, now + _DRAIN)
         if now < self._free_at or (now < self._gather_until and not is_painted(self._app.screen)):
             self._next = self._loop.call_at(max(self._free_at, now + _LOOK), self._send)
             return
         self._gather_until = 0.0
         if new := self.memory.changes():
-            self._free_at = max(self._free_at, now - _QUEUED) + len(new.encode(errors="replace")) / self.rate
+            size = len(new.encode(errors="replace"))
+            self._backlog.add(size)
+            self._free_at = max(self._free_at, now - _QUEUED) + size / self.rate
             super().write(_SYNC_START + new + _SYNC_END if self._syncs else new)
 
     def start_application_mode(self) -> None:

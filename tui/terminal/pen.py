@@ -68,7 +68,9 @@ class Pen:
     def repaint(self, rows: Mapping[int, Cells]) -> None:
         """Erases the screen, and writes these rows style by style: a move takes half the bytes of another style."""
         self._width = max(len(cells.text) for cells in rows.values())
-        grounds = {y: self._ground(cells) for y, cells in rows.items()}
+        # A row's ground is the background that most of its blanks have.
+        plain = [mark for mark, style in self._styles.of.items() if style == parts(style)[2]] or [self._styles.mark("")]
+        grounds = {y: max(plain, key=cells.marks.count) for y, cells in rows.items()}
         self._erase(grounds)
         stretches: dict[str, list[tuple[int, int, int]]] = defaultdict(list)
         for y, cells in rows.items():
@@ -78,11 +80,6 @@ class Pen:
             for y, start, end in alike:
                 self.write(y, start + 1, rows[y].part(start, end))
         self._width = 0
-
-    def _ground(self, cells: Cells) -> str:
-        """Returns the mark of the background that most blanks of a row have."""
-        plain = [mark for mark, style in self._styles.of.items() if style == parts(style)[2]]
-        return max(plain, key=cells.marks.count, default=self._styles.mark(""))
 
     def _erase(self, grounds: Mapping[int, str]) -> None:
         """Erases each row in its background. Its last cell is written: tmux leaves erased cells at the end of a row
