@@ -29,7 +29,7 @@ def table(quick: bool = False, alone: bool = False) -> None:
     for at, name in enumerate(("first characters", "first real list", "a key pressed at that list is done")):
         _row(name, (_ms(one[at]) for one in starts))
     for rate in (0, 100, 1000):
-        found = [measure.sample(client, count, rate) for client, count in cases]
+        found = [measure.sample(client, count, rate, keys=120) for client, count in cases]
         load = f"{rate:,} events/s" if rate else "idle"
         _row(f"{load}: CPU, memory", (f"{one.cpu:.1f} %, {one.rss:.0f} MB" for one in found))
         _row(f"{load}: key to paint, median, 90 %", (_ms(one.key_p50, one.key_p90) for one in found))
@@ -41,9 +41,8 @@ def table(quick: bool = False, alone: bool = False) -> None:
     if not quick:
         # Long enough for each kind to be listed whole twice.
         long = measure.sample(DNET, 10_000, 1000, keys=0, window=900)
-        _row(
-            "1,000 events/s for 15 minutes: CPU, memory", (*[""] * (len(cases) - 1), f"{long.cpu:.1f} %, {long.rss:.0f} MB")
-        )
+        cells = (*[""] * (len(cases) - 1), f"{long.cpu:.1f} %, {long.rss:.0f} MB")
+        _row("1,000 events/s for 15 minutes: CPU, memory", cells)
 
 
 if __name__ == "__main__":

@@ -14,22 +14,25 @@ from tui.terminal.backlog import MOST, Backlog, ssh_connection, tcp_progress
 
 
 def test_the_kernel_tells_what_has_arrived_and_what_waits() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as sshd, socket.create_connection(sshd.getsockname()) as client:
-        with sshd.accept()[0] as server:
-            connection = " ".join(map(str, (*server.getpeername(), *server.getsockname())))
-            # WHEN more is sent than the client reads
-            server.setblocking(False)
-            sent = 0
-            with contextlib.suppress(BlockingIOError):
-                while True:
-                    sent += server.send(bytes(50_000))
-            assert tcp_progress(connection)[1] > MOST
-            # WHEN it has read all THEN nothing waits
-            assert len(client.makefile("rb").read(sent)) == sent
-            end = time.monotonic() + 30
-            while tcp_progress(connection) != (sent, 0):
-                assert time.monotonic() < end, (tcp_progress(connection), sent)
-                time.sleep(0.01)
+    with (
+        socket.create_server(("127.0.0.1", 0)) as sshd,
+        socket.create_connection(sshd.getsockname()) as client,
+        sshd.accept()[0] as server,
+    ):
+        connection = " ".join(map(str, (*server.getpeername(), *server.getsockname())))
+        # WHEN more is sent than the client reads
+        server.setblocking(False)
+        sent = 0
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                sent += server.send(bytes(50_000))
+        assert tcp_progress(connection)[1] > MOST
+        # WHEN it has read all THEN nothing waits
+        assert len(client.makefile("rb").read(sent)) == sent
+        end = time.monotonic() + 30
+        while tcp_progress(connection) != (sent, 0):
+            assert time.monotonic() < end, (tcp_progress(connection), sent)
+            time.sleep(0.01)
 
 
 @pytest.mark.parametrize(
