@@ -172,7 +172,7 @@ REST = 0.05
 FLOOD_REST, _FLOOD_BYTES = 0.2, 20_000
 #: Seconds of such rests that are skipped first, so that a short burst is read at once.
 _EAGER = 1.5
-#: Bytes that may have filled a socket (on Linux the smallest events take 33 kB), and the seconds in which the engine
+#: Bytes that may have filled a socket (on Linux it holds 33 kB at least), and the seconds in which the engine
 #: then sends what it held back.
 _FULL, _REFILL = 24_000 if sys.platform == "linux" else 8_000, 0.004
 #: Bytes after which other streams get their turn.

@@ -23,6 +23,8 @@ REACHING = frozenset({"nodes", "networks", "endpoints", "events"})
 #: at most; of larger swarms it is estimated everywhere until their tasks were read.
 COUNTING = frozenset({"overview", "networks"})
 MOST = 50
+#: Tasks from which a listing of all is so rare that those on screen are asked for separately.
+MANY_TASKS = 200
 
 
 def interest_of(
@@ -40,6 +42,8 @@ def interest_of(
     if place.view in REACHING:
         kinds.add(Kind.ENGINE)
     services |= {key.id for key in visible if key.kind is Kind.SERVICE}
+    if snapshot is not None and len(tasks := snapshot.tasks) > MANY_TASKS:
+        services |= {tasks[key.id].service_id for key in visible if key.kind is Kind.TASK and key.id in tasks} - {""}
     if place.view == "networks":
         # Containers of their own hold addresses too, and no other listing tells of them.
         kinds.add(Kind.CONTAINER)

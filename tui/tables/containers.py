@@ -86,20 +86,26 @@ def _row(snapshot: Snapshot, place: Place, key: Key) -> ContainerRow | None:
 
 
 def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
-    """Changed containers, and those of changed tasks; a node touches all, and so does our own engine where it names
-    the machine."""
+    """Changed containers, those of changed tasks, and renamed ones of changed services; a node touches all, and so
+    does our own engine where it names the machine."""
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
         return None
+    known = relations(snapshot)
     keys: set[Key] = set()
     for key in changes.keys:
         if key.kind is Kind.CONTAINER:
             keys.add(key)
         elif key.kind is Kind.TASK:
             task = snapshot.tasks.get(key.id)
-            container = relations(snapshot).container_of(task) if task else None
+            container = known.container_of(task) if task else None
             if container is not None:
                 keys.add(container.key)
+        elif key.kind is Kind.SERVICE:
+            for task in known.tasks_of(key.id):
+                container = known.container_of(task)
+                if container is not None and not container.name.endswith(task.id):
+                    keys.add(container.key)
     return keys
 
 

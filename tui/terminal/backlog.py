@@ -13,7 +13,7 @@ import struct
 from collections.abc import Callable, Mapping
 
 #: Bytes that may be on their way when another frame is sent: a second of 64 kbit/s.
-MOST = 8_000
+MOST_BYTES = 8_000
 _NETLINK_SOCK_DIAG, _BY_FAMILY, _TCP_INFO = 4, 20, 2
 #: Offsets in the answer: ``idiag_wqueue``, and the first attribute; in ``tcp_info``: ``tcpi_bytes_acked``.
 _WAITING_AT, _ATTRIBUTES_AT, _ARRIVED_AT = 76, 88, 120
@@ -50,26 +50,26 @@ def ssh_connection(environ: Mapping[str, str], descriptor: int) -> str:
 
 
 class Backlog:
-    """Counts what is written. The kernel is asked only after ``MOST`` bytes."""
+    """Counts what is written. The kernel is asked only after ``MOST_BYTES`` bytes."""
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
         """``progress``: see :func:`tcp_progress`."""
         self._progress = progress
-        self._written = 0
+        self._undelivered = 0
         """Bytes that may still be on their way."""
         self._end = 0
         """End of them in the connection, while they are waited for. What another session on it sends later (a copy
         over the same ``ControlMaster``) is not waited for."""
 
     def add(self, size: int) -> None:
-        self._written += size
+        self._undelivered += size
 
     def is_long(self) -> bool:
         """Tells whether the next frame should wait."""
-        if self._written > MOST:
+        if self._undelivered > MOST_BYTES:
             arrived, waiting = self._progress()
             self._end = self._end or arrived + waiting
-            if (left := min(waiting, self._end - arrived)) > MOST:
+            if (left := min(waiting, self._end - arrived)) > MOST_BYTES:
                 return True
-            self._written, self._end = max(0, left), 0
+            self._undelivered, self._end = max(0, left), 0
         return False

@@ -230,7 +230,8 @@ class Agenda:
         ids = frozenset(id for id in dirty if known is None or id in known or Key(name, id) not in as_of)
         kind.settle([id for id in dirty if id not in ids], math.inf)
         if not ids and kind.dirty:
-            return self._kind(name, kind, snapshot)  # all that were pressing are gone: the others are next
+            kind.maybe_pressing.update(kind.dirty)  # all that were pressing are gone, and more may be
+            return self._kind(name, kind, snapshot)
         if len(ids) > MOST_IDS:
             ids = frozenset(sorted(ids, key=lambda id: kind.dirty.get(id, NEVER))[:MOST_IDS])
         return min((due, Ask(name, Scope(ids=ids))), repair, key=_when) if ids else repair

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from itertools import islice
+from itertools import chain, islice
 
 from backends.model import Kind, Service, Snapshot
 from backends.state.feed.asks import DEBOUNCE, NEVER, TASKS_HOT, TASKS_SEEN, TASKS_SHORT, TYPICAL, Share
@@ -64,12 +64,12 @@ class TaskPolls:
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
         on_screen, seen = seen, seen & services.keys() - self._hot.keys()
-        all_short = _SHORT.ids(services, "")
-        short = set(all_short) - seen - self._hot.keys()
-        when: dict[str, float] = {}
         # Of hundreds, a few at a time and each in its turn: large answers keep keys waiting.
-        hundreds = flooded or len(self._asked_for) > MOST_HOT
-        hot = on_screen & self._hot.keys() if hundreds else self._hot.keys()
+        in_turns = flooded or len(self._asked_for) > MOST_HOT
+        hot = on_screen & self._hot.keys() if in_turns else self._hot.keys()
+        all_short = _SHORT.ids(services, "")
+        short = set(all_short) - seen - hot
+        when: dict[str, float] = {}
         for share, members in ((TASKS_HOT, hot), (TASKS_SEEN, seen), (TASKS_SHORT, short)):
             pace, read = self.pace(len(members), share), self._read
             if members is not short:
@@ -80,14 +80,16 @@ class TaskPolls:
                 # Services that are short for long without any change are polled less and less.
                 patience = 1 + self._unchanged.get(id, 0) // 4
                 when[id] = read.get(id, NEVER) + min(share.longest, pace * patience)
-        # A few changed services are read at once; many that change all the time, at the pace of a rollout.
+        # A few changed services are read at once; many that change all the time, at the pace of a rollout, and
+        # those short of replicas first.
         if self.crowded:
-            most = MANY_SERVICES if hundreds else min(MOST_SERVICES, len(self._asked_for))
+            most = MANY_SERVICES if in_turns else min(MOST_SERVICES, len(self._asked_for))
             hold = self._crowd_asked + self.pace(most, TASKS_HOT)
             when = {id: at for id, at in when.items() if id not in self._asked_for}
-            wanted = all_short if flooded else services
-            if longest := list(islice(filter(wanted.__contains__, self._asked_for), most)) if wanted else []:
-                when.update(dict.fromkeys(longest, max(hold, min(self._asked_for[id] for id in longest))))
+            waiting = self._asked_for
+            others = () if flooded else (id for id in waiting if id in services and id not in all_short)
+            if turn := list(islice(chain(filter(all_short.__contains__, waiting) if all_short else (), others), most)):
+                when.update(dict.fromkeys(turn, max(hold, min(waiting[id] for id in turn))))
             when.update({id: self._asked_for[id] for id in on_screen & self._asked_for.keys()})
         else:
             when.update(self._asked_for)

@@ -507,3 +507,11 @@ def test_the_content_of_a_config_is_numbered_unless_it_is_no_text() -> None:
     ]
     for binary in (b"\x89PNG\xff", b"a\0b"):
         assert plain(content_rows(binary)[-1]) == f"Content  binary, {len(binary)} bytes; not shown"
+
+
+def test_of_many_tasks_those_on_screen_are_followed_by_their_service() -> None:
+    few = world()
+    task = next(one for one in few.tasks.values() if one.service_id)
+    many = world(tasks={**few.tasks, **{f"t{n}": task for n in range(200)}})
+    asked = [interest_of(TABLES["tasks"], Place("tasks"), (task.key,), None, one).services for one in (few, many)]
+    assert asked == [frozenset(), {task.service_id}]

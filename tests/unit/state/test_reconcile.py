@@ -364,6 +364,19 @@ def test_after_a_flood_of_removed_containers_the_others_are_still_asked_for() ->
     assert [ask.scope.ids for ask in asks if ask.kind is Kind.CONTAINER] == [{"stays"}]
 
 
+def test_thousands_that_are_removed_while_they_wait_are_dropped_at_once() -> None:
+    round, ids = Round(Kind.CONTAINER), [f"c{n}" for n in range(20_000)]
+    round.sizes[Kind.CONTAINER] = 10**9
+    round.know(Kind.CONTAINER, *(Container(id=id, node_id=N) for id in ids))
+    round.run(5)
+    for part in (ids[:200], ids[200:], ids[:200]):
+        round.run(4)
+        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in part], round.snapshot, round.now)
+    round.snapshot = replace(round.snapshot, containers={}, as_of={Key(Kind.CONTAINER, id): 1.0 for id in ids})
+    assert of(Kind.CONTAINER, round.run(20)) == []
+    assert not round.agenda._kinds[Kind.CONTAINER].dirty
+
+
 def test_reports_that_nobody_asks_for_do_not_pile_up() -> None:
     round = Round(Kind.VOLUME)
     round.run(2)

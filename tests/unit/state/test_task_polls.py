@@ -77,6 +77,18 @@ def test_a_flood_of_updates_is_followed_at_a_pace() -> None:
     assert len(polls._asked_for) <= MANY_SERVICES
 
 
+def test_of_hundreds_that_changed_who_is_short_comes_first_and_is_read_again_soon() -> None:
+    services = dict(snapshot(300).services)
+    services["s299"] = Service(id="s299", name="s299", replicas=2, running=1, has_counts=True)
+    polls, state = TaskPolls(), Snapshot(services=MappingProxyType(services))
+    polls.happened(["s299"], 99.0)
+    polls.asked(["s299"], 99.5)
+    polls.happened(list(services), 100.0)
+    assert "s299" in polls.due(101.0, state, frozenset())[1]
+    polls.asked(["s299"], 101.0)
+    assert polls.due(101.0, state, frozenset(), flooded=True) == (104.0, ("s299",))
+
+
 def test_who_is_short_is_looked_for_once_a_state() -> None:
     # GIVEN services that have all their replicas
     polls = TaskPolls()

@@ -156,6 +156,12 @@ def test_containers_are_named_without_their_service_and_follow_their_link() -> N
     snapshot, spec, place = world(), TABLES["containers"], Place("containers")
     assert any(c.task_id in snapshot.tasks for c in snapshot.containers.values())
     assert list(spec.rows(world(services={}), place)) == list(spec.rows(snapshot, place))
+    box = next(c for c in snapshot.containers.values() if c.task_id in snapshot.tasks)
+    listed = Changes(frozenset({Key(Kind.SERVICE, box.service_id)}), frozenset({Kind.SERVICE}))
+    assert spec.affected(snapshot, place, listed) == set()
+    # but for one that was renamed
+    renamed = world(containers={box.id: msgspec.structs.replace(box, name="mine")})
+    assert spec.affected(renamed, place, listed) == {box.key}
     # WHEN the engine counts its containers anew THEN no row is made anew, unless it names the machine
     changes = Changes(frozenset({snapshot.engine.key}), frozenset({Kind.ENGINE}), links=True)
     assert spec.affected(snapshot, place, changes) == set()
