@@ -134,6 +134,11 @@ class DnetApp(App[object], inherit_bindings=False):
         if isinstance(self._driver, FrameDriver):
             self._driver.gather()
 
+    @property
+    def behind(self) -> bool:
+        """See ``FrameDriver.behind``."""
+        return isinstance(self._driver, FrameDriver) and self._driver.behind
+
     def copy_to_clipboard(self, text: str) -> None:
         """By OSC 52, which passes through SSH, and through what else is known to be in between."""
         super().copy_to_clipboard(text)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
-from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
+from backends.model import RUNNING, Container, Key, Kind, LinkState, Snapshot, Task
 from backends.model.load import ID_LENGTH, Load
 from backends.state.relations import relations
 
@@ -37,7 +37,9 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
         )
     if key.kind is Kind.CONTAINER:
         container = snapshot.containers.get(key.id)
-        return _at(snapshot, container.node_id, container.id) if container is not None else None
+        if container is None or container.state not in RUNNING:
+            return None  # its figures may be left from the last round
+        return _at(snapshot, container.node_id, container.id)
     found = [load for _, load in replicas(snapshot, key)]
     if not found or key.kind is Kind.TASK:
         return found[0] if found else None

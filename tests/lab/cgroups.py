@@ -26,6 +26,13 @@ def remains(cgroup: str) -> list[Path]:
     return [path for path in paths if path.is_dir()]
 
 
+def thaw(cgroup: str) -> None:
+    """Lets paused containers go on: with version 1 not even SIGKILL ends them."""
+    for state in (_ROOT / "freezer" / cgroup.strip("/")).rglob("freezer.state"):
+        with contextlib.suppress(OSError):
+            state.write_text("THAWED")
+
+
 def remove(cgroup: str, seconds: float = 5.0) -> None:
     """Remove a cgroup and all below it; its processes must have ended."""
     deadline = time.monotonic() + seconds

@@ -227,11 +227,13 @@ def test_a_page_is_sent_once() -> None:
     ids=["slow_link", "backlog"],
 )
 def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path, holding: str) -> None:
-    # GIVEN a link that is taken until the test frees it
+    # GIVEN a link that is taken until the test frees it, and the last page is painted
     taken = tmp_path / "taken"
     code = (
         "import os; from tui.frame.driver import Backlog, FrameDriver; from tui.cli import main\n"
-        f"def taken(): return os.path.exists({str(taken)!r})\n{holding}; main({_RUN[3:]!r})"
+        "from textual._context import active_app; from tui.screens.painting import is_painted\n"
+        f"def taken(): return os.path.exists({str(taken)!r}) or not is_painted(active_app.get().screen)\n"
+        f"{holding}; main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))
@@ -247,3 +249,26 @@ def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path, holdin
         # THEN only the last is sent
         assert program.when(lambda data: "━ Nodes" in screen(data))
         assert b"SUBNET" not in program.since(began)
+
+
+def test_no_object_is_changed_while_the_screen_is_behind(tmp_path: Path) -> None:
+    taken, asked = tmp_path / "taken", tmp_path / "asked"
+    code = (
+        "from pathlib import Path; from tui.frame.driver import Backlog; from tui.cli import main\n"
+        f"Backlog.is_long = lambda self: Path({str(taken)!r}).exists() and not Path({str(asked)!r}).touch()\n"
+        "from tui.frame.hearing import Hearing\n"
+        f"Hearing.interrupt = lambda self: Path({str(taken)!r}).unlink(missing_ok=True)\n"
+        f"main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(lambda data: "? help" in screen(data) and shown(data))
+        # GIVEN a move of the cursor that is not shown
+        taken.touch()
+        program.send(b"j")
+        deadline = time.monotonic() + 60
+        while not asked.exists():
+            assert time.monotonic() < deadline
+            time.sleep(0.01)
+        # WHEN its row is to be removed THEN that is refused, which frees the link here
+        program.send(b"\x04")
+        assert program.when(lambda data: "before the list was shown" in screen(data))

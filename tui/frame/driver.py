@@ -51,6 +51,8 @@ class FrameDriver(LendingDriver):
 
     rate = float("inf")
     """Bytes a second that the link takes. Frames that come faster are sent as one, so that few queue up on the way."""
+    behind = False
+    """Whether frames wait for SSH to deliver earlier ones: the terminal does not show what the app does."""
     _free_at = _gather_until = 0.0
     """Times until which the link is taken, and until which a new page may be waited for."""
     _next: asyncio.TimerHandle | None = None
@@ -127,7 +129,8 @@ class FrameDriver(LendingDriver):
         self._next, now = None, self._loop.time()
         if self.left:
             return
-        if self._backlog.is_long():
+        self.behind = self._backlog.is_long()
+        if self.behind:
             self._free_at = max(self._free_at, now + _DRAIN)
         if now < self._free_at or (now < self._gather_until and not is_painted(self._app.screen)):
             self._next = self._loop.call_at(max(self._free_at, now + _LOOK), self._send)

@@ -789,7 +789,8 @@ class MainScreen(Screen[None]):
         """Runs an action where it applies; else says why not. Its errors are said, never raised."""
         context = context or self.context()
         answer = True if action.id == "back" else verdict(action, context)
-        if answer is True and self.typed_blind and action.changes and action.kinds and context.targets:
+        blind = self.typed_blind or self.dnet.behind
+        if answer is True and blind and action.changes and action.kinds and context.targets:
             answer = "it was typed before the list was shown; press it again"
             self.hearing.interrupt()
         if answer is not True:

@@ -48,6 +48,13 @@ def test_a_service_is_the_sum_of_its_replicas_on_all_nodes() -> None:
     assert load_of(replace(snapshot, tasks={}), Key(Kind.SERVICE, "s")) == Load(30.0, 100, 110)
 
 
+def test_a_container_that_has_ended_has_no_load() -> None:
+    key = Key(Kind.CONTAINER, "a" * 64)
+    assert load_of(swarm(), key) == Load(30.0, 100, 110)
+    ended = Container(id=key.id, node_id="n1", state="exited")
+    assert load_of(replace(swarm(), containers={key.id: ended}), key) is None
+
+
 def test_a_node_is_told_with_all_that_runs_there() -> None:
     load = load_of(swarm(), Key(Kind.NODE, "n1"))
     assert load is not None
