@@ -25,6 +25,8 @@ BATCH, LARGE_BATCH, MANY = 0.05, 0.1, 20
 #: After ``FLOOD_FOLDS`` such folds in a row, events are gathered for ``FLOOD_BATCH`` seconds; ``MOST`` are folded at
 #: once, since keys wait meanwhile.
 FLOOD_FOLDS, FLOOD_BATCH, MOST = 10, 0.5, 800
+#: Seconds for which small folds do not end such a row: a stream that rests is read in bursts, each with a small tail.
+LULL = 0.3
 #: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
 HISTORY = 3600.0
 #: Seconds by which a replay begins before the newest known event: an engine stops its replay at the first older event,
@@ -58,8 +60,8 @@ class Listener:
         self.problem = ""
         """Sentence if events do not arrive although the engine answers, else empty."""
         self._waiting: list[Event] = []
-        self._crowded = 0
-        """Folds in a row of many events."""
+        self._crowded, self._crowded_at = 0, 0.0
+        """Folds in a row of many events, and the time of the last."""
         self._alarm = Alarm(clock)
         self._newest = self._newest_of_swarm = 0.0
         """Times of the newest events ever read, of the engine's own and of the swarm's, each by its own clock."""
@@ -137,7 +139,10 @@ class Listener:
                 await self._alarm.wait(None)
             # The same number a second counts as many, however long they were gathered.
             many = MANY * (FLOOD_BATCH / LARGE_BATCH if self._crowded > FLOOD_FOLDS else 1)
-            self._crowded = self._crowded + 1 if len(self._waiting) >= many else 0
+            if len(self._waiting) >= many:
+                self._crowded, self._crowded_at = self._crowded + 1, self._clock.monotonic()
+            elif self._clock.monotonic() > self._crowded_at + LULL:
+                self._crowded = 0
             for _ in range(len(self._waiting) // MOST):
                 self.flush(MOST)
                 await self._clock.sleep(BREATH)

@@ -30,6 +30,25 @@ async def test_events_that_carry_the_state_cause_no_request() -> None:
     assert [box.health for box in cluster.snapshot.containers.values()] == ["unhealthy"] * 4
 
 
+async def test_a_flood_that_is_read_in_bursts_is_folded_twice_a_second() -> None:
+    engine = ScriptedEngine(HandClock())
+    populate(engine)
+    async with running(engine) as cluster:
+        (stream,), engine.streams = engine.streams, []
+        told: list[Changes] = []
+        cluster.subscribe(told.append)
+        for turn in range(60):
+            if turn == 40:
+                told.clear()
+            # A real stream gives all that waits as one batch.
+            batch = [] if stream.empty() else stream.get_nowait()
+            size = 10 if turn % 2 else 200
+            batch += [engine.event("container", f"exec_start: {n}", "c0") for n in range(size)]
+            stream.put_nowait(batch)
+            await engine.clock.advance(0.11)
+        assert 3 <= sum(one.events > 0 for one in told) <= 5
+
+
 async def test_a_long_listing_is_compared_in_parts() -> None:
     engine = ScriptedEngine(HandClock())
     populate(engine)
