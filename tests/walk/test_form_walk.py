@@ -87,9 +87,12 @@ def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab
 
     # WHEN it is copied
     app.keys("D")
-    app.wait("--env COLOUR=red")
+    # A late outcome may cover the command until the next key.
+    app.wait("duplicate › Essentials")
+    app.wait("Environment    COLOUR=red")
     app.type("formed2")
     app.wait("--name formed2")
+    app.wait("--env COLOUR=red")
     app.keys("C-s")
     # THEN the copy has what the first one has
     app.until(lambda screen: bool(re.search(r"^▌ formed2\b", screen, re.M)), "the cursor on formed2")
