@@ -37,9 +37,7 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
         )
     if key.kind is Kind.CONTAINER:
         container = snapshot.containers.get(key.id)
-        if container is None or container.state not in RUNNING:
-            return None  # its figures may be left from the last round
-        return _at(snapshot, container.node_id, container.id)
+        return _at(snapshot, container.node_id, container.id) if container is not None else None
     found = [load for _, load in replicas(snapshot, key)]
     if not found or key.kind is Kind.TASK:
         return found[0] if found else None
@@ -86,7 +84,9 @@ def remembered_as(snapshot: Snapshot, key: Key) -> str:
 
 
 def _at(snapshot: Snapshot, node_id: str, container_id: str) -> Load | None:
-    node = snapshot.load.get(node_id)
+    node, container = snapshot.load.get(node_id), snapshot.containers.get(container_id)
+    if container is not None and container.state not in RUNNING:
+        return None  # its figures may be left from the last round
     return node.containers.get(container_id[:ID_LENGTH]) if node is not None else None
 
 

@@ -52,7 +52,10 @@ def test_a_container_that_has_ended_has_no_load() -> None:
     key = Key(Kind.CONTAINER, "a" * 64)
     assert load_of(swarm(), key) == Load(30.0, 100, 110)
     ended = Container(id=key.id, node_id="n1", state="exited")
-    assert load_of(replace(swarm(), containers={key.id: ended}), key) is None
+    after = replace(swarm(), containers={key.id: ended})
+    assert load_of(after, key) is None
+    assert load_of(after, Key(Kind.TASK, "t1")) is None
+    assert load_of(after, Key(Kind.SERVICE, "s")) == Load(12.0, 200)
 
 
 def test_a_node_is_told_with_all_that_runs_there() -> None:
