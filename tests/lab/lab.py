@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import json
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
@@ -129,6 +130,18 @@ def up(spec: LabSpec, owner: int | None = None) -> Lab:
             if not os.environ.get("DNET_LAB_KEEP_FAILED"):
                 _remove(spec.name)
             raise
+
+
+@contextlib.contextmanager
+def borrowed(spec: LabSpec) -> Iterator[Lab]:
+    """The running lab of that name, or a new one that goes down afterwards."""
+    running = attach(spec.name)
+    lab = running or up(spec, owner=os.getpid())
+    try:
+        yield lab
+    finally:
+        if running is None:
+            lab.down()
 
 
 def down(name: str, *, only_orphaned: bool = False) -> bool:

@@ -32,9 +32,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--name", default=f"bench-{os.getpid()}")
     options = parser.parse_args()
-    running = labs.attach(options.name)
-    lab = running or labs.up(LabSpec(options.name, sample=False), owner=os.getpid())
-    try:
+    with labs.borrowed(LabSpec(options.name, sample=False)) as lab:
         print(f"{'medians in ms':<18} | docker exec | first shell | later shells")
         for where, node in (("this node", lab.manager), ("another node", lab.nodes["worker1"])):
             for image, shell in ((images.FULL, "bash"), (images.BOX, "ash")):
@@ -44,9 +42,6 @@ def main() -> None:
                 finally:
                     node.docker("rm", "-f", _NAME)
                 print(f"{f'{where}, {shell}':<18} | {docker:>11.0f} | {first:>11.0f} | {later:>12.0f}", flush=True)
-    finally:
-        if running is None:
-            lab.down()
 
 
 def _measure(lab: Lab, node: LabNode, shell: str) -> list[float]:

@@ -49,14 +49,9 @@ def main() -> int:
     parser.add_argument("--name", default=f"bench-{os.getpid()}")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    running = labs.attach(options.name)
-    lab = running or labs.up(LabSpec(options.name), owner=os.getpid())
-    try:
+    with labs.borrowed(LabSpec(options.name)) as lab:
         dial.make_socket = sockets_in(lab.manager.pid)  # type: ignore[assignment]
         asyncio.run(_measure(lab, options.rounds))
-    finally:
-        if running is None:
-            lab.down()
     return 0
 
 

@@ -29,13 +29,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--name", default=f"bench-{os.getpid()}")
     options = parser.parse_args()
-    running = labs.attach(options.name)
-    lab = running or labs.up(LabSpec(options.name), owner=os.getpid())
-    try:
+    with labs.borrowed(LabSpec(options.name)) as lab:
         asyncio.run(_measure(lab))
-    finally:
-        if running is None:
-            lab.down()
     return 0
 
 
