@@ -83,12 +83,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--name", default=f"bench-{os.getpid()}")
     options = parser.parse_args()
-    with labs.borrowed(LabSpec(options.name, sample=False)) as lab:
-        with BenchEngine(1000) as engine, throttled(lab.manager):
-            print("| `G` is seen, after `j` was held for 3 s | 80x24 | 160x48 |\n|--|--|--|")
-            for way in _WAYS:
-                lags = [_measure(lab, engine, way, *size) for size in ((80, 24), (160, 48))]
-                print(f"| {way} |", *(f"{lag:.1f} s |" for lag in lags), flush=True)
+    spec = LabSpec(options.name, sample=False)
+    with labs.borrowed(spec) as lab, BenchEngine(1000) as engine, throttled(lab.manager):
+        print("| `G` is seen, after `j` was held for 3 s | 80x24 | 160x48 |\n|--|--|--|")
+        for way in _WAYS:
+            lags = [_measure(lab, engine, way, *size) for size in ((80, 24), (160, 48))]
+            print(f"| {way} |", *(f"{lag:.1f} s |" for lag in lags), flush=True)
 
 
 if __name__ == "__main__":
