@@ -65,6 +65,7 @@ class Blocks:
         for name, words in _lines(text):
             if name == "host":
                 self._lists.append(tuple(words))
+                self._sure = self._sure and "," not in "".join(words)  # a list to asyncssh, a name to ssh
             elif name in _UNCONDITIONAL:
                 self._sure = self._sure and [word.lower() for word in words] == [_UNCONDITIONAL[name]]
             elif name == "include":

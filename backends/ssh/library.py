@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import importlib
 import logging
 from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
 
 
 async def load() -> None:
@@ -18,9 +18,29 @@ async def load() -> None:
 
 
 @functools.cache
-def _importing() -> Future[object]:
+def _importing() -> Future[None]:
     """One import for all who wait. ``sys.modules`` does not tell its end: a module is there from its first line on."""
-    return ThreadPoolExecutor(1).submit(importlib.import_module, "asyncssh")
+    return ThreadPoolExecutor(1).submit(_trimmed)
+
+
+def _trimmed() -> None:
+    """Imports asyncssh, less two things that it does for each packet and that take a third of a packet's time.
+
+    It puts each into words for a log that is off. And it sends an empty packet before each, which guards ciphers in
+    CBC mode (RFC 4251, 9.3.1) and is kept for those; OpenSSH sends none.
+    """
+    from asyncssh.connection import SSHConnection
+    from asyncssh.constants import MSG_IGNORE
+    from asyncssh.packet import SSHPacketLogger
+
+    send = SSHConnection.send_packet
+
+    def send_packet(self: SSHConnection, pkttype: int, *args: bytes, **more: Any) -> None:
+        if pkttype != MSG_IGNORE or "cbc" in self.get_extra_info("send_cipher", "cbc"):
+            send(self, pkttype, *args, **more)
+
+    SSHConnection.send_packet = send_packet  # type: ignore[method-assign]
+    SSHPacketLogger.log_sent_packet = SSHPacketLogger.log_received_packet = lambda *_, **__: None  # type: ignore[method-assign]
 
 
 def quiet() -> None:

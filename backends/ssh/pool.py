@@ -6,8 +6,9 @@ import asyncio
 import contextlib
 import time
 from collections.abc import AsyncIterator, Callable
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
 
 from backends.errors import BackendError, Disconnected, HostKeyUnknown, Unreachable
 from backends.ssh import dial, library, problems

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from backends.errors import BackendError
 from backends.ssh.target import Target
@@ -26,8 +27,7 @@ class LinkPhase(enum.StrEnum):
     """Login or host key refused: not tried again until the user asks for it."""
 
 
-@dataclass(frozen=True, slots=True)
-class LoginStep:
+class LoginStep(Struct, frozen=True):
     """Step of an attempt: ``connect``, ``host key``, ``login``, ``forward``, ``dial-stdio``, ``sudo``."""
 
     name: str
@@ -37,8 +37,7 @@ class LoginStep:
     text: str
 
 
-@dataclass(frozen=True, slots=True)
-class LinkReport:
+class LinkReport(Struct, frozen=True):
     """Report on an SSH connection. Times are seconds since the epoch."""
 
     target: Target
@@ -57,8 +56,7 @@ class LinkReport:
     next_try: float | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Reach:
+class Reach(Struct, frozen=True):
     """Way to a node, or the reason why there is none."""
 
     targets: tuple[Target, ...] = ()

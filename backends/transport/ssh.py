@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
-from dataclasses import replace
 from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
+
+from msgspec.structs import replace
 
 from backends.contexts import EndpointSpec
 from backends.errors import (
@@ -283,7 +284,7 @@ class SshTransport:
         return link.sessions
 
     def _note(self, **changes: object) -> None:
-        self.reach = replace(self.reach, **changes)  # type: ignore[arg-type]
+        self.reach = replace(self.reach, **changes)
         self.told()
 
 

@@ -28,6 +28,7 @@ from backends.fake.make.node import add_node
 from backends.fake.scenario import Scene
 from backends.fake.server import FakeServer
 from backends.fake.world import World
+from backends.ssh import library
 from backends.watcher.program import TITLE
 from backends.watcher.reports import ID_LENGTH, Counters, Hello, LoadReport, NodeCounters, Report
 from tests.bench.terminal import TerminalProgram
@@ -107,6 +108,7 @@ async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> N
 async def _serve(folder: Path, nodes: int, boxes: int) -> None:
     end = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, end.set)
+    await library.load()  # no empty packets, as from sshd
     made = scene(nodes, boxes)
     ids = [[id[:ID_LENGTH] for id in made.world.hosts[name(number)].containers] for number in range(nodes)]
     host_key = asyncssh.generate_private_key("ssh-ed25519")
