@@ -16,14 +16,14 @@ from tests.bench.client import DNET, listed
 from tests.bench.engine import BenchEngine
 from tests.bench.measure import first_containers, ms
 from tests.bench.terminal import TerminalProgram, visible
+from tests.lab.slow_link import RATE, ROUND_TRIP
 from tui.config import Settings, keymap_of
 from tui.frame.hearing import STILL
 
 _VIEWS = {"containers": b"6", "services": b"3", "networks": b"5", "nodes": b"2"}
+_OTHER_VIEWS = {"Overview": b"1", "tasks": b"4", "stacks": b"7", "topology": b"8", "events": b"9"}
 #: Actions that give the terminal away (``tests.lab.shell_bench`` times them), or end the program.
 _LEAVING = ("shell", "attach", "quit", "suspend", "editor")
-#: The slow link: bytes a second, and seconds there and back.
-_RATE, _ROUND_TRIP = 8000, 0.2
 
 
 def _keys(view: str) -> dict[str, bytes]:
@@ -76,8 +76,8 @@ def _through(app: TerminalProgram, offset: int) -> float:
     """The time at which all that was written after an offset would be through the slow link, and the key with it."""
     through = 0.0
     for at, size in app.pieces(offset):
-        through = max(through, at) + size / _RATE
-    return through + _ROUND_TRIP
+        through = max(through, at) + size / RATE
+    return through + ROUND_TRIP
 
 
 def _over_link(app: TerminalProgram, key: bytes) -> str:
@@ -106,7 +106,7 @@ def _walk(engine: BenchEngine, columns: int, rows: int) -> dict[str, str]:
         for name in first_containers(engine, 20):
             engine.flip(name)  # fills the strip of events
         time.sleep(5)
-        for view, tab in (_VIEWS | {"Overview": b"1"}).items():
+        for view, tab in (_VIEWS | _OTHER_VIEWS).items():
             app.send(tab)
             time.sleep(1.5)
             offset = app.written
