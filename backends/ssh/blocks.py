@@ -34,6 +34,8 @@ class Blocks:
         """``file`` replaces both files, as with ``ssh -F``."""
         self._lists: list[tuple[str, ...]] = []
         self._sure = True
+        self._named: set[str] = set()
+        """Values of ``HostName``. Asked about one, ``ssh -G`` hides that its aliases lead to it."""
         user = home / ".ssh"
         files = [(file, user)] if file is not None else [(user / "config", user), (SYSTEM, SYSTEM.parent)]
         for path, base in files:
@@ -42,7 +44,7 @@ class Blocks:
     def signature(self, host: str) -> tuple[bool, ...] | None:
         """Returns a key that is equal for hosts with equal settings, except for the host's name itself; ``None`` where
         that is unknown."""
-        if not self._sure:
+        if not self._sure or host.lower() in self._named:
             return None
         return tuple(_speaks_of(patterns, host) for patterns in self._lists)
 
@@ -65,7 +67,8 @@ class Blocks:
         for name, words in _lines(text):
             if name == "host":
                 self._lists.append(tuple(words))
-                self._sure = self._sure and "," not in "".join(words)  # a list to asyncssh, a name to ssh
+            elif name == "hostname":
+                self._named.update(word.lower() for word in words)
             elif name in _UNCONDITIONAL:
                 self._sure = self._sure and [word.lower() for word in words] == [_UNCONDITIONAL[name]]
             elif name == "include":

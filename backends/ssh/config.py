@@ -101,18 +101,23 @@ class SshConfig:
         key = (host, user, port)
         async with self._gate:
             if key not in self._known:
-                self._known[key] = await self._find(host, user, port)
+                program = self._which("ssh") if self._program is None else self._program
+                if program:
+                    self._known[key] = await self._told(program, host, user, port)
+                else:
+                    self._known[key] = await self._read(host, user, port)
         return self._known[key]
 
-    async def _find(self, host: str, user: str, port: int) -> SshSettings:
-        program = self._which("ssh") if self._program is None else self._program
+    async def _told(self, program: str, host: str, user: str, port: int) -> SshSettings:
         if self._blocks is None:
-            self._blocks = Blocks(_ssh_home(self._home) if program else self._home, self._file)
+            self._blocks = Blocks(_ssh_home(self._home), self._file)
         blocks = self._blocks.signature(host)
-        if blocks is not None and (alike := self._alike.get((blocks, user, port))) is not None:
+        if blocks is None:
+            return await self._ask(program, host, user, port)
+        if (alike := self._alike.get((blocks, user, port))) is not None:
             return replace(alike, values={**alike.values, "host": (host,), "hostname": (host.lower(),)})
-        found = await (self._ask(program, host, user, port) if program else self._read(host, user, port))
-        if blocks is not None and _nameless(found, host):
+        found = await self._ask(program, host, user, port)
+        if _nameless(found, host):
             self._alike[blocks, user, port] = found
         return found
 
@@ -194,8 +199,7 @@ class SshConfig:
         except (OSError, ValueError) as error:
             raise self._broken(f"{self.short(str(file))}: {error}") from error
         values = {name.lower(): _texts(value) for name, value in options.items()}
-        values.setdefault("host", (host,))
-        values.setdefault("hostname", (host.lower(),))
+        values.setdefault("hostname", (host,))
         values.setdefault("user", (user or local,))
         values.setdefault("port", (str(port or 22),))
         values.setdefault("identityfile", tuple(f"~/.ssh/{name}" for name in _DEFAULT_KEYS))

@@ -14,20 +14,21 @@ async def load() -> None:
     no cost; at the head of a module it may only be imported under ``TYPE_CHECKING``."""
     if not _importing().done():
         await asyncio.shield(asyncio.wrap_future(_importing()))
+    _importing().result()  # raises its error, also for those who did not wait
     quiet()
 
 
 @functools.cache
 def _importing() -> Future[None]:
     """One import for all who wait. ``sys.modules`` does not tell its end: a module is there from its first line on."""
-    return ThreadPoolExecutor(1).submit(_trimmed)
+    return ThreadPoolExecutor(1).submit(_import_and_patch)
 
 
-def _trimmed() -> None:
-    """Imports asyncssh, less two things that it does for each packet and that take a third of a packet's time.
+def _import_and_patch() -> None:
+    """Imports asyncssh, and turns off for the whole process two things that it does for each packet.
 
-    It puts each into words for a log that is off. And it sends an empty packet before each, which guards ciphers in
-    CBC mode (RFC 4251, 9.3.1) and is kept for those; OpenSSH sends none.
+    It words a line for its packet log, which we never switch on. And it sends an empty packet first, which guards
+    ciphers in CBC mode (RFC 4251, 9.3.1) and is kept for those; OpenSSH sends none.
     """
     from asyncssh.connection import SSHConnection
     from asyncssh.constants import MSG_IGNORE

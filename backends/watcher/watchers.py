@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import math
 import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -58,9 +57,8 @@ _TOGETHER, _FIRST = 0.7, 0.1
 _QUIET, _HELD = 0.15, 3.0
 #: Nodes whose watcher is started at the same time.
 _AT_ONCE = 16
-#: Seconds between two looks at the connections. New watchers wait while each look finds fewer being opened: the lists
-#: of all nodes come before their figures.
-_LOOK = 0.25
+#: Seconds for each node of the swarm that a new watcher waits: the lists of all nodes come before their figures.
+_WAIT_PER_NODE = 0.01
 #: Longest line that a node may send.
 _MOST = 32 << 20
 
@@ -96,7 +94,7 @@ class Watchers:
         self._moved = False
         """True if connections came or went since the last frame."""
         self._telling: asyncio.TimerHandle | None = None
-        self._meeting: asyncio.Handle | None = None
+        self._meeting: asyncio.TimerHandle | None = None
         self._quiet = self._held = 0.0
         """When it will be quiet if no other key comes, and until when new figures wait for that."""
         self._unsubscribe = store.subscribe(self._changed)
@@ -149,15 +147,11 @@ class Watchers:
             linked, self._linked = self._linked, asyncio.Event()
             linked.set()
             if self._meeting is None:
-                self._meeting = self._loop.call_soon(self._meet_when_connected, math.inf)
+                self._meeting = self._loop.call_later(_WAIT_PER_NODE * len(self._store.snapshot.nodes), self._met)
 
-    def _meet_when_connected(self, before: float) -> None:
-        opening = sum(link.state is LinkState.CONNECTING for link in self._store.snapshot.links.values())
-        if 0 < opening < before:
-            self._meeting = self._loop.call_later(_LOOK, self._meet_when_connected, opening)
-        else:
-            self._meeting = None
-            self._meet()
+    def _met(self) -> None:
+        self._meeting = None
+        self._meet()
 
     def _meet(self) -> None:
         """Watches every node that can be read."""

@@ -22,6 +22,8 @@ Host=node-2*
   IdentityFile ~/keys/%h
 Host hash-*
   UserKnownHostsFile ~/kh-%C
+Host 127.0.0.5 alias
+  HostName 127.0.0.5
 Include more/*.conf
 Host *
   ServerAliveInterval 9
@@ -41,6 +43,8 @@ HOSTS = (
     "x",
     "Y",
     "127.0.0.9",
+    "127.0.0.5",
+    "alias",
 )
 
 
@@ -59,11 +63,10 @@ def count(folder: Path) -> int:
     return len((folder / "count").read_text().split())
 
 
-@pytest.mark.parametrize(("by_ssh", "more"), [(True, ""), (False, ""), (False, "Host x,z\n  User listed\n")])
-async def test_what_is_shared_is_what_would_have_been_read(tmp_path: Path, by_ssh: bool, more: str) -> None:
+async def test_what_is_shared_is_what_ssh_would_have_said(tmp_path: Path) -> None:
     # GIVEN hosts that blocks of all kinds speak of
-    (tmp_path / "config").write_text((CONFIG if by_ssh else CONFIG.replace("Host=", "Host ")) + more)
-    program = counting(tmp_path) if by_ssh else ""
+    (tmp_path / "config").write_text(CONFIG)
+    program = counting(tmp_path)
     shared = SshConfig(home=tmp_path, file=tmp_path / "config", program=program)
     # WHEN all are asked about together, and each alone
     for host in HOSTS:

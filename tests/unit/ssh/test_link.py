@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 from asyncssh.constants import MSG_GLOBAL_REQUEST
+from asyncssh.logging import SSHLogger
 from asyncssh.packet import Boolean, String
 
 from backends.errors import (
@@ -58,7 +59,11 @@ async def test_one_connection_is_shared_and_closed_with_its_last_user(tmp_path: 
 
 
 @pytest.mark.parametrize(("cipher", "empty"), [("aes128-gcm@openssh.com", False), ("aes128-cbc", True)])
-async def test_empty_packets_are_sent_with_cbc_alone(tmp_path: Path, cipher: str, empty: bool) -> None:
+async def test_a_packet_is_not_logged_and_follows_an_empty_one_with_cbc_alone(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cipher: str, empty: bool
+) -> None:
+    logged = []
+    monkeypatch.setattr(SSHLogger, "packet", lambda *words: logged.append(words))
     async with ssh_host(encryption_algs=[cipher]) as host, a_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, ciphers=(cipher,))) as link:
@@ -66,6 +71,7 @@ async def test_empty_packets_are_sent_with_cbc_alone(tmp_path: Path, cipher: str
             before = connection._send_seq
             connection.send_packet(MSG_GLOBAL_REQUEST, String("nothing"), Boolean(False))
             assert connection._send_seq - before == 1 + empty
+    assert not logged
 
 
 async def test_no_more_than_so_many_are_opened_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,9 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
 from typing import Any, cast
-from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -112,37 +110,19 @@ async def test_nodes_are_read_often_while_their_figures_are_on_screen() -> None:
     assert program.closed
 
 
-async def test_nodes_are_read_once_no_more_of_them_connect(monkeypatch: pytest.MonkeyPatch) -> None:
-    nodes, looks = Nodes(), []
+async def test_a_node_that_connects_is_read_after_the_others_had_time_to(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(watchers, "_WAIT_PER_NODE", 0.1)
+    nodes = Nodes()
     made = nodes.watchers()
     made.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
-
-    def connected(*names: str) -> None:
-        states = dict.fromkeys(("a", "b", "stuck"), LinkState.CONNECTING) | dict.fromkeys(names, LinkState.LIVE)
-        links = {name: Link(endpoint="", state=state) for name, state in states.items()}
-        nodes.store.snapshot = replace(nodes.store.snapshot, links=links, nodes=dict.fromkeys(("far", *links)))
-        nodes.store.tell(Changes(links=True))
-
-    async def turns() -> None:
-        for _ in range(10):
-            await asyncio.sleep(0)
-
-    with monkeypatch.context() as patch:
-        patch.setattr(asyncio.get_running_loop(), "call_later", lambda _, *call: looks.append(partial(*call)) or Mock())
-        # WHILE each look finds one more connected, none is read, also where the screen changes
-        connected("a")
-        await turns()
-        connected("a", "b")
-        [look] = (one for one in looks if one.func == made._meet_when_connected)
-        look()
-        made.watch(Interest(load=True))
-        await turns()
-        assert len(nodes.started) == 2
-    # WHEN one finds no change, THEN the node that hangs is not waited for
-    [*_, look] = (one for one in looks if one.func == made._meet_when_connected)
-    look()
-    await until(lambda: {"a", "b"} <= set(nodes.started))
+    links = {"late": Link(endpoint="", state=LinkState.LIVE)}
+    nodes.store.snapshot = replace(nodes.store.snapshot, links=links, nodes=dict.fromkeys(("far", "late")))
+    began = asyncio.get_running_loop().time()
+    nodes.store.tell(Changes(links=True))
+    made.watch(Interest(load=True))  # as each row does that comes under the cursor meanwhile
+    await until(lambda: "late" in nodes.started)
+    assert asyncio.get_running_loop().time() - began >= 0.2
     await made.aclose()
 
 
