@@ -1,7 +1,7 @@
-"""OpenSSH's settings for a host: from ``ssh -G`` where ``ssh`` is present, else from asyncssh's own reader.
+"""OpenSSH's settings for a host: from ``ssh -G`` where ``ssh`` is present, else from ``config_reader``.
 
-``ssh -G`` knows every option and the system-wide file; asyncssh's reader ignores some and fails a whole file over
-others, so it is the second choice, and its errors are shown. Both end as the same ``SshSettings``.
+``ssh -G`` knows every option and the system-wide file; asyncssh's reader fails a whole file over some, so it is the
+second choice, and its errors are shown. Both end as the same ``SshSettings``.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from backends import folders
 from backends.errors import TimedOut, Unreachable
 from backends.ssh import library
 from backends.ssh.blocks import Blocks
+from backends.ssh.config_reader import read_config
 
 #: Limit in seconds; ``Match exec`` may run anything.
 _LIMIT = 10.0
@@ -40,7 +41,6 @@ _LISTS = frozenset(
         "revokedhostkeys",
     }
 )
-_DEFAULT_KEYS = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,15 +153,16 @@ class SshConfig:
         said = errors.decode("utf-8", "replace")
         if process.returncode:
             raise self._broken(_complaint(said))
-        return SshSettings(_parsed(output.decode("utf-8", "replace")), self._origin(said))
+        return SshSettings(
+            _parsed(output.decode("utf-8", "replace")), self._origin(_APPLYING.findall(said)) or "ssh -G"
+        )
 
-    def _origin(self, said: str) -> str:
-        """Returns the most specific block that was applied: the first that is not for all hosts."""
-        applied = [(m["file"], m["host"]) for m in _APPLYING.finditer(said)]
+    def _origin(self, applied: Sequence[tuple[str, str]]) -> str:
+        """Names the most specific of the applied blocks (file, hosts): the first that is not for all hosts."""
         for file, host in applied:
             if host.strip() != "*":
                 return f"{self.short(file)}, Host {host.strip()}"
-        return "ssh -G"
+        return ""
 
     def short(self, path: str) -> str:
         """Writes a path with ``~`` for the home folder."""
@@ -179,33 +180,13 @@ class SshConfig:
 
     async def _read(self, host: str, user: str, port: int) -> SshSettings:
         await library.load()
-        from asyncssh.config import SSHClientConfig
-
         file = self._file or self._home / ".ssh" / "config"
-        local = local_user()
         try:
-            found = SSHClientConfig.load(
-                None,
-                [file] if os.access(file, os.R_OK) else [],
-                False,
-                False,
-                False,
-                local,
-                user or (),
-                host,
-                port or (),
-            )
-            options = found.get_options(False)
+            values, matched = read_config(file, local_user(), host, user, port)
         except (OSError, ValueError) as error:
             raise self._broken(f"{self.short(str(file))}: {error}") from error
-        values = {name.lower(): _texts(value) for name, value in options.items()}
-        values.setdefault("hostname", (host,))
-        values.setdefault("user", (user or local,))
-        values.setdefault("port", (str(port or 22),))
-        values.setdefault("identityfile", tuple(f"~/.ssh/{name}" for name in _DEFAULT_KEYS))
-        values.setdefault("userknownhostsfile", ("~/.ssh/known_hosts", "~/.ssh/known_hosts2"))
-        values.setdefault("globalknownhostsfile", ("/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2"))
-        return SshSettings(values, self.short(str(file)) if options else "the defaults of SSH")
+        general = self.short(str(file)) if os.access(file, os.R_OK) else "the defaults of SSH"
+        return SshSettings(values, self._origin([(str(file), hosts) for hosts in matched]) or general)
 
 
 def _ssh_home(home: Path) -> Path:
@@ -243,14 +224,6 @@ def _parsed(output: str) -> dict[str, tuple[str, ...]]:
 def _words(text: str) -> Sequence[str]:
     """Splits words as OpenSSH does, with file names in ``"…"`` that contain blanks."""
     return [quoted or plain for quoted, plain in re.findall(r'"([^"]*)"|(\S+)', text)]
-
-
-def _texts(value: object) -> tuple[str, ...]:
-    if isinstance(value, (list, tuple)):
-        return tuple(str(part) for part in value)
-    if isinstance(value, bool):
-        return ("yes" if value else "no",)
-    return () if value is None else (str(value),)
 
 
 def _complaint(said: str) -> str:

@@ -49,7 +49,7 @@ def explain(target: Target, error: BaseException, login: Login | None, limit: fl
     if isinstance(error, asyncssh.KeyExchangeFailed):
         return Unreachable(
             f"{where} and this program have no algorithm in common: {original}.",
-            hint="An old server may need KexAlgorithms or HostKeyAlgorithms in ~/.ssh/config.",
+            hint="An old server may need Ciphers, MACs, KexAlgorithms or HostKeyAlgorithms in ~/.ssh/config.",
             original=original,
         )
     if isinstance(error, asyncssh.ChannelOpenError):

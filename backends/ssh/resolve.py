@@ -297,9 +297,7 @@ def _methods(settings: SshSettings) -> tuple[str, ...]:
 
 
 def _listed(settings: SshSettings, name: str) -> tuple[str, ...]:
-    text = settings.one(name)
-    # "+x", "-x" and "^x" change a default list that only OpenSSH knows; ``ssh -G`` prints the result instead.
-    return () if text[:1] in ("+", "-", "^") else tuple(part for part in text.split(",") if part)
+    return tuple(part for part in settings.one(name).split(",") if part)
 
 
 def _distinct(targets: list[Target]) -> list[Target]:

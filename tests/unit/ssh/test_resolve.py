@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import pwd
 import shutil
+import socket
 from pathlib import Path
 
 import pytest
@@ -81,8 +82,6 @@ async def test_what_ssh_says_of_a_host(tmp_path: Path, program: str) -> None:
 
 
 async def test_a_block_for_the_name_holds_for_the_address_too(tmp_path: Path, program: str) -> None:
-    if not program:
-        pytest.skip("only ssh -G says which block it was")
     text = "Host worker-*\n  User ops\n  Port 2222\n"
     made = await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")
     assert [str(t) for t in made.targets] == ["ops@worker-1:2222", "ops@10.0.0.1:2222"]
@@ -177,6 +176,26 @@ async def test_a_proxy_commands_own_words_are_left_to_the_shell(tmp_path: Path, 
     assert target.proxy_command == "~/bin/way '${KEEP}' worker-1 %h"
 
 
+async def test_guards_and_comments_count_with_either_reader(tmp_path: Path, program: str) -> None:
+    text = (
+        "Host gate # in front of worker-1\n  User jump\n"
+        "Host worker-1\n  RevokedHostKeys /revoked # stolen\n  BatchMode yes\n  HashKnownHosts yes\n"
+        "  AddressFamily inet\n  Port 2222 # moved\n"
+        "  Ciphers +aes128-cbc\n  MACs -*sha1*\n  KexAlgorithms ^diffie-hellman-group14-sha1\n"
+    )
+    targets = (await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")).targets
+    # THEN the block of the name holds for the address, too
+    assert [target.host for target in targets] == ["worker-1", "10.0.0.1"]
+    for target in targets:
+        assert (target.user, target.port, target.revoked_keys) == (local_user(), 2222, ("/revoked",))
+        assert (target.batch, target.hash_known_hosts, target.family) == (True, True, socket.AF_INET)
+        assert target.ciphers[-1] == "aes128-cbc"
+        assert "aes128-ctr" in target.ciphers
+        assert "hmac-sha2-256" in target.macs
+        assert not [name for name in target.macs if "sha1" in name]
+        assert target.exchanges[0] == "diffie-hellman-group14-sha1"
+
+
 async def test_hops_in_a_circle(tmp_path: Path, program: str) -> None:
     with pytest.raises(Unreachable, match="circle"):
         await resolver(tmp_path, program, "Host a\n  ProxyJump b\nHost b\n  ProxyJump a\n").node("a")
@@ -229,8 +248,6 @@ async def test_a_proxy_command_gets_its_tokens(tmp_path: Path, program: str) -> 
     ],
 )
 async def test_the_agent(tmp_path: Path, program: str, said: str, socket_path: str) -> None:
-    if not program and "none" in said:
-        pytest.skip("asyncssh's reader drops none")
     made = await resolver(tmp_path, program, f"{said}\n", SSH_AUTH_SOCK="/agent", OTHER="/other").node("worker-1")
     # ssh takes the home folder of the user's account, whatever HOME says
     assert made.targets[0].agent.removeprefix(pwd.getpwuid(os.getuid()).pw_dir) == socket_path.replace(
@@ -239,7 +256,7 @@ async def test_the_agent(tmp_path: Path, program: str, said: str, socket_path: s
 
 
 async def test_a_broken_configuration_is_shown(tmp_path: Path, program: str) -> None:
-    text = "Host *\n  Bogus yes\n" if program else "Host *\n  Port 22 # comment\n"
+    text = "Host *\n  Bogus yes\n" if program else "Host *\n  Port abc\n"
     with pytest.raises(Unreachable, match=r"SSH's configuration cannot be used.*line 2") as caught:
         await resolver(tmp_path, program, text).node("worker-1")
     assert caught.value.hint

@@ -1,0 +1,80 @@
+"""SSH's configuration where there is no ``ssh``: asyncssh's reader, brought to give what ``ssh -G`` would."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from fnmatch import fnmatchcase
+from functools import partial
+from itertools import takewhile
+from pathlib import Path
+from typing import Any
+
+#: Options that we use, and that asyncssh skips or turns into something else.
+_AS_WRITTEN = ("addressfamily", "batchmode", "hashknownhosts", "identityagent", "revokedhostkeys")
+_DEFAULT_KEYS = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
+Values = dict[str, tuple[str, ...]]
+
+
+def read_config(file: Path, local_user: str, host: str, user: str, port: int) -> tuple[Values, list[str]]:
+    """Returns the options of a host, names in lower case, and the patterns of the ``Host`` lines that match it. Needs
+    ``library.load``. Raises ``OSError`` or ``ValueError``."""
+    from asyncssh.config import SSHClientConfig
+
+    anything: Any = SSHClientConfig
+    reader = anything(None, False, False, False, local_user, user or (), host, port or ())
+    written: Values = {}
+    matched: list[str] = []
+
+    def handle(handler: Callable[..., None] | None, _: object, option: str, words: list[str]) -> None:
+        words[:] = kept = list(takewhile(lambda word: not word.startswith("#"), words))
+        if not kept:
+            raise ValueError(f"{option} has no value")
+        if handler is None:
+            written.setdefault(option, tuple(kept))
+            words.clear()
+            return
+        handler(reader, option, words)
+        if option == "Host" and reader._matching:
+            matched.append(" ".join(kept))
+
+    known = reader._handlers | {name: (name, None) for name in _AS_WRITTEN}
+    reader._handlers = {name: (option, partial(handle, handler)) for name, (option, handler) in known.items()}
+    if os.access(file, os.R_OK):
+        reader.parse(file)
+    defaults = {
+        "hostname": (host,),
+        "user": (local_user,),
+        "port": ("22",),
+        "identityfile": tuple(f"~/.ssh/{name}" for name in _DEFAULT_KEYS),
+        "userknownhostsfile": ("~/.ssh/known_hosts", "~/.ssh/known_hosts2"),
+        "globalknownhostsfile": ("/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2"),
+    }
+    values = {name.lower(): _texts(value) for name, value in reader.get_options(False).items()}
+    return defaults | values | written | _algorithms(values), matched
+
+
+def _texts(value: object) -> tuple[str, ...]:
+    if isinstance(value, (list, tuple)):
+        return tuple(str(part) for part in value)
+    if isinstance(value, bool):
+        return ("yes" if value else "no",)
+    return () if value is None else (str(value),)
+
+
+def _algorithms(values: Values) -> Values:
+    """Spells out the lists that add to the default one (``+``, ``^``) or take from it (``-``)."""
+    from asyncssh import encryption, kex, mac, public_key
+
+    found: Values = {}
+    for name, default in (
+        ("ciphers", encryption.get_default_encryption_algs()),
+        ("macs", mac.get_default_mac_algs()),
+        ("kexalgorithms", kex.get_default_kex_algs()),
+        ("hostkeyalgorithms", public_key.get_default_certificate_algs() + public_key.get_default_public_key_algs()),
+    ):
+        if (text := "".join(values.get(name, ()))).startswith(("+", "-", "^")):
+            given, usual = text[1:].split(","), [one.decode() for one in default]
+            rest = [one for one in usual if not any(fnmatchcase(one, pattern) for pattern in given)]
+            found[name] = (",".join(dict.fromkeys({"+": usual + given, "^": given + usual, "-": rest}[text[0]])),)
+    return found
