@@ -11,8 +11,13 @@ import contextlib
 import os
 import shlex
 import statistics
+import sys
 import time
-from collections.abc import Iterator, Sequence
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from itertools import accumulate
+from pathlib import Path
 
 from tests.bench.client import DNET
 from tests.bench.engine import BenchEngine
@@ -54,19 +59,20 @@ def _logged_in(lab: Lab, way: str, words: Sequence[str], size: tuple[int, int]) 
 def _shown(app: TerminalProgram, key: bytes, text: str) -> float:
     """Seconds from a key until a text is on the screen."""
     began = app.send(key)
-    while text not in screen(app.since(0)):
-        assert time.perf_counter() < began + 90, screen(app.since(0))
-        time.sleep(0.02)
-    return time.perf_counter() - began
+    while text not in screen(data := app.since(0)):
+        assert time.perf_counter() < began + 90, screen(data)
+        app.when(bool, offset=len(data))
+    return app.when(bool, offset=len(data) - 1) - began
 
 
-def _done(app: TerminalProgram, key: bytes) -> tuple[float, int]:
-    """Seconds from a key to the last byte of its effect, and the bytes."""
+def _effect(app: TerminalProgram, key: bytes, text: str) -> tuple[float, int]:
+    """Seconds from a key that shows a text until 90 % of its bytes are there, and the bytes: ages go on changing."""
     app.rest(1.5, 15.0)
     offset, began = app.written, app.send(key)
-    app.when(bool, offset=offset)
-    app.rest(0.45, 15.0)  # longer than a packet takes, shorter than ages do to change
-    return app.pieces(offset)[-1][0] - began, app.written - offset
+    _shown(app, b"", text)
+    app.rest(2.5, 5.0)
+    times, sizes = zip(*app.pieces(offset), strict=True)
+    return times[bisect_left(list(accumulate(sizes)), 0.9 * sum(sizes))] - began, sum(sizes)
 
 
 def _held(app: TerminalProgram) -> float:
@@ -79,28 +85,35 @@ def _held(app: TerminalProgram) -> float:
     return _shown(app, b"G", " stack-19")
 
 
-def _lists(lab: Lab, engine: BenchEngine, way: str, size: tuple[int, int]) -> str:
+def _lists(lab: Lab, engine: BenchEngine, way: str, size: tuple[int, int]) -> dict[str, str]:
     words, environment = DNET.command(engine, "containers")
     with _logged_in(lab, way, [*(f"{name}={value}" for name, value in environment.items()), *words], size) as app:
         _shown(app, b"", "? help")
-        held = statistics.median(_held(app) for _ in range(3))
-        page, _ = _done(app, b"3")
-        _done(app, b"n")
-        letter = statistics.median(_done(app, bytes([one]))[0] for one in b"web")
-        for key in (b"\x7f" * 3, b"\x1b"):
-            _done(app, key)
-        return f"{letter:.2f}, {page:.1f}, {held:.1f} s"
+        seconds = {"`G` after `j` was held for 3 s": statistics.median(_held(app) for _ in range(3))}
+        seconds["another list"], _ = _effect(app, b"3", "REPLICAS")
+        _effect(app, b"n", "Image*")
+        _effect(app, b"qq", "qq")
+        seconds["a letter in a form"] = statistics.median(_shown(app, b"q", "q" * n) for n in range(3, 6))
+        for key in (b"\x15", b"\x1b"):  # ctrl+u leaves no draft
+            app.send(key)
+            app.rest(1.0)
+        return {f"{what}, {way}": f"{took:.2f} s" for what, took in seconds.items()}
 
 
-def _log(lab: Lab, engine: BenchEngine, size: tuple[int, int]) -> str:
-    words = [word.replace(engine.socket, "/var/run/docker.sock") for word in DNET.command(engine, "containers")[0]]
+def _log(lab: Lab, size: tuple[int, int]) -> dict[str, str]:
+    words = ["HOME=/nonexistent", str(Path(sys.executable).with_name("dnet-tui")), "--view", "containers"]
     with _logged_in(lab, "plain SSH", words, size) as app:
         _shown(app, b"", "? help")
-        _shown(app, b"/access-log\r", "access-log")
-        seconds, sent = _done(app, b"l")
-        text = screen(app.since(0))
-        assert "/api/orders/" in text, text
-        return f"{seconds:.1f} s, {sent:,} B, {len(''.join(text.split()).encode()):,} B"
+        app.send(b"/access-log\r")
+        seconds, sent = _effect(app, b"l", "/api/orders/")
+        characters = len("".join(screen(app.since(0)).split()).encode())
+        return {"a page of an access log": f"{seconds:.2f} s, {sent:,} B", "its characters alone": f"{characters:,} B"}
+
+
+def _print(measure: Callable[[tuple[int, int]], dict[str, str]]) -> None:
+    columns = [measure(size) for size in _SIZES]
+    for name in columns[0]:
+        print(f"| {name} |", *(f"{column[name]} |" for column in columns), flush=True)
 
 
 def main() -> None:
@@ -109,16 +122,14 @@ def main() -> None:
     parser.add_argument("--name", default=f"bench-{os.getpid()}")
     spec = LabSpec(parser.parse_args().name, sample=False)
     with labs.borrowed(spec) as lab, BenchEngine(1000) as engine, slow_link(lab.nodes["worker1"], lab.manager):
-        print("| a letter in a form, another list, `G` after `j` was held for 3 s | 80x24 | 160x48 | 200x60 |")
-        print("|--" * 4 + "|")
+        print("| | 80x24 | 160x48 | 200x60 |\n|--|--|--|--|")
         for way in _WAYS:
-            print(f"| {way} |", *(f"{_lists(lab, engine, way, size)} |" for size in _SIZES), flush=True)
+            _print(partial(_lists, lab, engine, way))
         lab.manager.docker("run", "--detach", "--name", "access-log", "lab/box:1", "sh", "-c", _ACCESS_LOG)
         try:
-            pages = [f"{_log(lab, engine, size)} |" for size in _SIZES]
+            _print(partial(_log, lab))
         finally:
             lab.manager.docker("rm", "--force", "access-log")
-        print("| a page of an access log: time, bytes, its characters alone |", *pages)
 
 
 if __name__ == "__main__":

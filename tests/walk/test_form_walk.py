@@ -65,7 +65,7 @@ def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab
 
     # WHEN it is edited, and another client changes the same variable meanwhile
     app.keys("E")
-    app.wait("docker service update are in the sections")
+    app.wait("^f finds the other flags of docker service update")
     for _ in range(5):
         app.keys("Tab")
     app.type("COLOUR=red")

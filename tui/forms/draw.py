@@ -312,7 +312,8 @@ def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Li
 def foot_row(form: Form) -> Line:
     """Draws the legend below the fields."""
     star = "* needed. " if any(field.needed for field in form.group.fields) else ""
-    rest = f"All other flags of docker {sent_as(form.spec)} are in the sections."
+    find, flags = form.keys.shown("form.find"), f"other flags of docker {sent_as(form.spec)}"
+    rest = f"{find} finds the {flags}." if find else f"The sections have the {flags}."
     rest = rest if form.page == 0 and len(form.groups) > 1 else ""
     return ((f" {star}{rest}", "faint"),)
 

@@ -211,7 +211,7 @@ def _counted(
     count, wanted, failures, _ = facts
     if count == wanted and not leaving:
         if left > 0 and wanted:
-            sentence = f"{wanted} of {wanted} running; stable after {duration(_monitor(service))}."
+            sentence = f"{wanted} of {wanted} running; watching them for {duration(_monitor(service))}."
             return Convergence(Progress.WORKING, sentence, *facts, wait=left)
         return Convergence(Progress.CONVERGED, f"{service.name} converged: {plural(wanted, 'task')} running.", *facts)
     tried = [t for t in tasks if t.failed and _is_new(t, watch)]

@@ -47,7 +47,7 @@ def test_a_new_service_converges_when_all_ran_for_its_monitor_time() -> None:
     # THEN they are watched for five seconds first
     waiting = judge(CREATE, snapshot, elapsed=4.0, steady=1.0)
     assert (waiting.progress, waiting.running, waiting.wanted, waiting.wait) == (Progress.WORKING, 2, 2, 4.0)
-    assert waiting.sentence == "2 of 2 running; stable after 5 s."
+    assert waiting.sentence == "2 of 2 running; watching them for 5 s."
     assert judge(CREATE, snapshot, elapsed=9.0, steady=5.0).progress is Progress.CONVERGED
 
 

@@ -162,7 +162,7 @@ def replicas_verdict(view: FormView) -> Line | None:
     wanted = found.replicas if found.replicas is not None else 1
     if found.max_per_node and wanted > fitting * found.max_per_node:
         return ((f"{sym('look')} room for {fitting * found.max_per_node}", "warn"),)
-    return quiet(f"on {plural(fitting, 'node')}")
+    return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{wanted} if empty")
 
 
 def network_verdict(view: FormView) -> Line | None:
