@@ -43,6 +43,10 @@ _LISTS = frozenset(
 )
 
 
+class BrokenConfig(Unreachable):
+    """SSH's configuration cannot be read for a host: what it demands of that host is not known."""
+
+
 @dataclass(frozen=True, slots=True)
 class SshSettings:
     """OpenSSH's settings for one host, names in lower case as ``ssh -G`` prints them."""
@@ -169,8 +173,8 @@ class SshConfig:
         home = f"{self._home}{os.sep}"
         return f"~{os.sep}{path.removeprefix(home)}" if path.startswith(home) else path
 
-    def _broken(self, complaint: str) -> Unreachable:
-        return Unreachable(
+    def _broken(self, complaint: str) -> BrokenConfig:
+        return BrokenConfig(
             f"SSH's configuration cannot be used: {complaint}",
             hint="Correct that line; ssh itself stumbles over it too."
             if self._program != ""

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from backends import folders
 from backends.errors import TimedOut, Unreachable
 from backends.ssh import names
-from backends.ssh.config import SshConfig, SshSettings, local_user
+from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
 from backends.ssh.target import METHODS, Fact, NodeMapping, Target, mapping_of
 
 #: Source of a mapping's values, in words.
@@ -76,8 +76,8 @@ class Resolver:
         ``address`` is ``Status.Addr``, ``manager_address`` ``ManagerStatus.Addr``: a manager may call itself 0.0.0.0 or
         127.0.0.1 in either. ``here`` marks this node; ``twin`` a node whose host name another one has too, so that the
         address comes first. ``via`` is the machine through which the swarm is reached: the last resort for nodes that
-        are not reachable directly. An error in SSH's configuration of one name or address loses that one only. Raises
-        ``Unreachable`` where none is left.
+        are not reachable directly. A setting of one name or address that cannot be used loses that one only. Raises
+        ``Unreachable`` where none is left, or the configuration of the name cannot be read.
         """
         if here:
             return Resolution(())
@@ -91,6 +91,8 @@ class Resolver:
             try:
                 targets.append(await target)
             except (Unreachable, TimedOut) as error:
+                if isinstance(error, BrokenConfig) and not targets:
+                    raise  # the address would be tried without the guards of the name's block
                 problems.append(error)
                 passed.append(str(error))
 

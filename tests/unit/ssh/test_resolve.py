@@ -196,6 +196,12 @@ async def test_guards_and_comments_count_with_either_reader(tmp_path: Path, prog
         assert target.exchanges[0] == "diffie-hellman-group14-sha1"
 
 
+async def test_a_broken_block_of_the_name_closes_the_address_too(tmp_path: Path, program: str) -> None:
+    text = "Host worker-1\n  RevokedHostKeys /revoked\n  Port abc\n"
+    with pytest.raises(Unreachable, match=r"cannot be used.*line 3"):
+        await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")
+
+
 async def test_hops_in_a_circle(tmp_path: Path, program: str) -> None:
     with pytest.raises(Unreachable, match="circle"):
         await resolver(tmp_path, program, "Host a\n  ProxyJump b\nHost b\n  ProxyJump a\n").node("a")
