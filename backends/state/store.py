@@ -123,7 +123,7 @@ class Store:
         folded = fold(self.snapshot, new)
         added = self.events.add(folded.events)
         self.snapshot = folded.snapshot
-        changes = folded.changes if added == folded.changes.events else replace(folded.changes, events=added)
+        changes = replace(folded.changes, events=added)
         if changes:
             self.tell(changes)
         return folded
