@@ -33,7 +33,10 @@ def test_both_ends_tell_what_arrived_and_what_was_lost_between_them(lab: Lab) ->
     box = node.docker("ps", "-q", "--filter", "name=db.").split()[0]
     web = other.docker("ps", "-q", "--filter", "name=web.").split()[0]
     address = other.docker("inspect", "-f", "{{.NetworkSettings.Networks.labnet.IPAddress}}", web).strip()
-    command = [sys.executable, "-m", "tui.cli", "capture", "db", "web", "--port", "80", "--json"]
+    # Replicas that an earlier test has just made anew may not be reached yet.
+    reached = f"until timeout 2 bash -c ': 3<>/dev/tcp/{address}/80'; do sleep 0.2; done"
+    node.docker("exec", box, "bash", "-c", reached, timeout=120)
+    command = ["timeout", "90", sys.executable, "-m", "tui.cli", "capture", "db", "web", "--port", "80", "--json"]
     with subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.PIPE, text=True) as capture:
         assert capture.stdout is not None
         node.docker("exec", "-d", box, "timeout", "40", "bash", "-c", _CALL.format(address))
