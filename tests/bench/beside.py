@@ -8,6 +8,9 @@ from collections.abc import Iterable
 from tests.bench import measure
 from tests.bench.client import DNET, lazydocker
 
+#: Events a second.
+RATES = (0, 100, 1000)
+
 
 def _row(name: str, cells: Iterable[str]) -> None:
     print(f"| {name:<42} |", *(f"{cell:>17} |" for cell in cells), flush=True)
@@ -28,11 +31,14 @@ def table(quick: bool = False, alone: bool = False) -> None:
     starts = measure.starts(cases, 3 if quick else 9)
     for at, name in enumerate(("first characters", "first real list", "a key pressed at that list is done")):
         _row(name, (_ms(one[at]) for one in starts))
-    for rate in (0, 100, 1000):
-        found = [measure.sample(client, count, rate, keys=120) for client, count in cases]
+    loaded = [(client, count, rate) for rate in RATES for client, count in cases]
+    keys = dict(zip(loaded, measure.keys(loaded, 2 if quick else 7), strict=True))
+    for rate in RATES:
+        found = [measure.sample(client, count, rate) for client, count in cases]
+        pressed = ([measure.percentile(keys[*case, rate], part) for part in (0.5, 0.9)] for case in cases)
         load = f"{rate:,} events/s" if rate else "idle"
         _row(f"{load}: CPU, memory", (f"{one.cpu:.1f} %, {one.rss:.0f} MB" for one in found))
-        _row(f"{load}: key to paint, median, 90 %", (_ms(one.key_p50, one.key_p90) for one in found))
+        _row(f"{load}: key to paint, median, 90 %", (_ms(*times) for times in pressed))
         _row(f"{load}: requests/s", (f"{one.requests:,.1f}" for one in found))
         _row(f"{load}: bytes/s to the terminal", (f"{one.written:,.0f}" for one in found))
         if not rate:
@@ -40,7 +46,7 @@ def table(quick: bool = False, alone: bool = False) -> None:
             _row("bytes to the terminal for it", (f"{measure.median(one.row_bytes):,.0f}" for one in found))
     if not quick:
         # Long enough for each kind to be listed whole twice.
-        long = measure.sample(DNET, 10_000, 1000, keys=0, window=900)
+        long = measure.sample(DNET, 10_000, 1000, window=900)
         cells = (*[""] * (len(cases) - 1), f"{long.cpu:.1f} %, {long.rss:.0f} MB")
         _row("1,000 events/s for 15 minutes: CPU, memory", cells)
 

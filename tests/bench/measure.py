@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import os
 import statistics
 import sys
@@ -24,23 +25,12 @@ class Sample:
 
     rss: float = NAN
     cpu: float = NAN
-    keys: list[float] = field(default_factory=list)
     event: list[float] = field(default_factory=list)
     row_bytes: list[int] = field(default_factory=list)
     requests: float = NAN
     kilobytes: float = NAN
     written: float = NAN
     """Bytes a second to the terminal."""
-
-    @property
-    def key_p50(self) -> float:
-        """Median of key to repaint."""
-        return percentile(self.keys, 0.5)
-
-    @property
-    def key_p90(self) -> float:
-        """Nine of ten keys are repainted within this."""
-        return percentile(self.keys, 0.9)
 
 
 def start(engine: BenchEngine, client: Client, rest: float = 0.0) -> tuple[float, float, float]:
@@ -89,6 +79,20 @@ def press(app: TerminalProgram, client: Client, count: int) -> list[float]:
     return times
 
 
+def keys(cases: Sequence[tuple[Client, int, float]], rounds: int) -> list[list[float]]:
+    """Times of :func:`press` for each program, number of containers and rate of events. They take turns, each alone on
+    the machine. A program that stops answering gets no further turn."""
+    times: list[list[float]] = [[] for _ in cases]
+    for _ in range(rounds):
+        for (client, count, rate), found in zip(cases, times, strict=True):
+            if percentile(found, 0.5) != math.inf:
+                with BenchEngine(count, rate) as engine, client.start(engine) as app:
+                    app.when(listed)
+                    time.sleep(4)
+                    found += press(app, client, 40)
+    return times
+
+
 def keys_in(view: str, count: int) -> list[float]:
     """Milliseconds from key to repaint in another list of ``count`` containers' engine."""
     with BenchEngine(count) as engine, DNET.start(engine, view) as app:
@@ -103,8 +107,8 @@ def first_containers(engine: BenchEngine, count: int) -> list[str]:
     return sorted(row["Names"][0].lstrip("/") for row in rows)[:count]
 
 
-def sample(client: Client, count: int, rate: float, *, keys: int = 40, window: float = 10.0) -> Sample:
-    """All figures of a program with ``count`` containers at ``rate`` events a second."""
+def sample(client: Client, count: int, rate: float, *, window: float = 10.0) -> Sample:
+    """Costs of a program with ``count`` containers at ``rate`` events a second."""
     out = Sample()
     with BenchEngine(count, rate) as engine, client.start(engine) as app:
         app.when(listed)
@@ -119,7 +123,6 @@ def sample(client: Client, count: int, rate: float, *, keys: int = 40, window: f
         out.requests = sum(requests.values()) / window
         out.kilobytes = sum(sizes.values()) / window / 1000
         out.rss = app.rss() / 1e6
-        out.keys = press(app, client, keys)
         if not rate:
             out.event, out.row_bytes = flips(engine, app)
     return out
