@@ -207,6 +207,21 @@ async def test_an_image_that_no_registry_knows_and_what_restarts_are_one_questio
         assert not s.app.main.box.has_keys
 
 
+async def test_a_warning_comes_when_the_change_is_taken_and_its_success_covers_nothing() -> None:
+    async with stage() as s:
+        # GIVEN a registry that does not answer
+        s.server.faults.set("/distribution", "error")
+        # WHEN a service is created
+        await s.line("docker service create --name late hshar/webapp:9")
+        # THEN the warning is there before the service runs
+        await s.until(lambda: bool(s.app.main.toast.text), "the warning")
+        assert s.app.main.toast.text.startswith("Create service late: image hshar/webapp:9 could not be accessed")
+        # AND once it is read, the success stands beside the tabs
+        await s.pilot.press("escape")
+        await s.see("✓ late created in ")
+        assert not s.app.main.toast.text
+
+
 async def test_while_it_converges_its_tasks_are_kept_fresh_on_any_page() -> None:
     async with stage("nodes") as s:
         # GIVEN a page that shows no services

@@ -62,9 +62,13 @@ def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab
     app.keys("C-s")
     # THEN it is in the list, under the cursor
     app.until(lambda screen: bool(re.search(rf"^▌ {formed}\b", screen, re.M)), f"the cursor on {formed}")
+    app.wait("could not be accessed")
+    app.keys("Escape")
+    app.gone("could not be accessed")
 
     # WHEN it is edited, and another client changes the same variable meanwhile
     app.keys("E")
+    app.wait("formed › edit › Essentials")
     app.wait("^f finds the other flags of docker service update")
     for _ in range(5):
         app.keys("Tab")
@@ -87,7 +91,6 @@ def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab
 
     # WHEN it is copied
     app.keys("D")
-    # A late outcome may cover the command until the next key.
     app.wait("duplicate › Essentials")
     app.wait("Environment    COLOUR=red")
     app.type("formed2")

@@ -238,6 +238,8 @@ class ChangeFlow:
         """Sends it once, and follows it to its end."""
         screen, plan, several = self._screen, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
+        # Without a question, the warnings of the plan have not been seen yet.
+        warnings = dict.fromkeys(plan.warned if plan.verdict is Verdict.DO else ())
 
         def taken(outcome: Outcome, goals: Sequence[Goal]) -> None:
             nonlocal on_done
@@ -246,6 +248,10 @@ class ChangeFlow:
             if plan.command.startswith("docker swarm "):
                 screen.cluster.refresh()  # no event tells an engine's own part in a swarm
             screen.watch_soon()
+            # Now, not at the end: by then the user is at something else, which the toast would cover.
+            warnings.update(dict.fromkeys(text for text in outcome.warnings if text not in plan.warned))
+            if warnings:
+                screen.toast.say(" ".join((f"{plan.title}:", *warnings)), "warn")
             if on_done is not None:
                 on_done(outcome)
                 on_done = None  # of several changes the first counts
@@ -291,7 +297,7 @@ class ChangeFlow:
                 ((changer, prepared),) = batch.parts
                 end = await changer.apply(prepared, tell, override=plan.fatal, patient=True, taken=taken)
                 waiting.cancel()
-                self._report(plan, end, change)
+                self._report(end, change)
                 if end.good and change.on.ended is not None:
                     change.on.ended()
                 if end.outcome.lost is not None:
@@ -349,11 +355,8 @@ class ChangeFlow:
         else:
             self._screen.asking.reopen(change.typed, text)
 
-    def _report(self, plan: Plan, end: ChangeResult, change: _Change) -> None:
+    def _report(self, end: ChangeResult, change: _Change) -> None:
         outcome = end.outcome
-        # Without a question, the warnings of the plan have not been seen yet.
-        first = plan.warned if plan.verdict is Verdict.DO else ()
-        warned = (*first, *(text for text in outcome.warnings if text not in plan.warned))
         if outcome.state is not OutcomeState.DONE:
             self._screen.hint("")  # it says that the change was sent
         if outcome.state is OutcomeState.CONFLICT:
@@ -364,8 +367,6 @@ class ChangeFlow:
         elif not end.good:
             rest = _not_begun(change.then, " ") if outcome.state is not OutcomeState.DONE else ""
             self._screen.say(f"{end.text}{rest}", bad=True)
-        elif warned:
-            self._screen.say(" ".join((f"{end.sentence}.", *warned)), bad=True)
         else:
             self._screen.say(end.sentence)
 
