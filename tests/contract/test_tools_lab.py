@@ -62,7 +62,7 @@ def test_the_nodes_programs_run_in_the_network_of_a_container_without_any(lab: L
     for node, process in running.items():
         out, _ = process.communicate(timeout=60)
         # THEN they see the container's addresses and names, and their exit code comes back
-        id = lab.nodes[node].docker("ps", "-q", "--filter", "name=bare").strip()
+        id = lab.nodes[node].containers_of("bare")[0]
         format = '{{(index .NetworkSettings.Networks "back").IPAddress}}'
         assert process.returncode == 7
         assert f"{lab.nodes[node].docker('inspect', '-f', format, id).strip()}/" in out

@@ -131,6 +131,10 @@ class LabNode:
         self._shell(self._engine_command())
         self.wait_engine(timeout)
 
+    def containers_of(self, service: str) -> list[str]:
+        """IDs of the running containers of a service. Not by name: ``db`` may be part of any task's ID."""
+        return self.docker("ps", "-q", "--filter", f"label=com.docker.swarm.service.name={service}").split()
+
     def wait_engine(self, timeout: float = PATIENCE) -> None:
         """Wait until the engine answers."""
         try:

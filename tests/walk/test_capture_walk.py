@@ -14,7 +14,9 @@ from tests.lab.lab import Lab
 
 pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
-_CALL = "while sleep 0.2; do exec 3<>/dev/tcp/{}/80; printf 'GET /cart HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3; done"
+_CALL = "exec 3<>/dev/tcp/{}/80; printf 'GET /cart HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3"
+#: Each call ends: one that is cut in the middle would wait for its answer, and no other would connect.
+_CALLS = 'while sleep 0.2; do timeout 2 bash -c "$0"; done'
 
 
 def _until(lines: IO[str], **wanted: str) -> dict[str, object]:
@@ -28,10 +30,9 @@ def _until(lines: IO[str], **wanted: str) -> dict[str, object]:
 
 def test_both_ends_tell_what_arrived_and_what_was_lost_between_them(lab: Lab) -> None:
     # GIVEN db calls a replica of web on another node
-    node = next(one for one in lab.engines if one.docker("ps", "-q", "--filter", "name=db."))
-    other = next(one for one in lab.engines if one is not node and one.docker("ps", "-q", "--filter", "name=web."))
-    box = node.docker("ps", "-q", "--filter", "name=db.").split()[0]
-    web = other.docker("ps", "-q", "--filter", "name=web.").split()[0]
+    node = next(one for one in lab.engines if one.containers_of("db"))
+    other = next(one for one in lab.engines if one is not node and one.containers_of("web"))
+    box, web = node.containers_of("db")[0], other.containers_of("web")[0]
     address = other.docker("inspect", "-f", "{{.NetworkSettings.Networks.labnet.IPAddress}}", web).strip()
     # Replicas that an earlier test has just made anew may not be reached yet.
     reached = f"until timeout 2 bash -c ': 3<>/dev/tcp/{address}/80'; do sleep 0.2; done"
@@ -39,7 +40,7 @@ def test_both_ends_tell_what_arrived_and_what_was_lost_between_them(lab: Lab) ->
     command = ["timeout", "90", sys.executable, "-m", "tui.cli", "capture", "db", "web", "--port", "80", "--json"]
     with subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.PIPE, text=True) as capture:
         assert capture.stdout is not None
-        node.docker("exec", "-d", box, "timeout", "40", "bash", "-c", _CALL.format(address))
+        node.docker("exec", "-d", box, "timeout", "40", "bash", "-c", _CALLS, _CALL.format(address))
         found = _until(capture.stdout, what="data", text="GET /cart", arrived="yes")
         assert (found["from"], found["to_address"], found["to_port"]) == ("db.1", address, 80)
         # WHEN the way between the nodes is cut for overlays only, THEN what db sends is lost

@@ -59,7 +59,7 @@ def app(lab: Lab, reader: str, tmp_path: Path) -> Iterator[Tmux]:
 
 def read(lab: Lab, path: str) -> str:
     """A file with its owner and mode, in the task of the service that runs now."""
-    container = lab.manager.docker("ps", "-q", "--filter", "label=com.docker.swarm.service.name=reader").split()[0]
+    container = lab.manager.containers_of("reader")[0]
     return lab.manager.docker("exec", container, "sh", "-c", f"stat -c '%u %a' {path}; cat {path}")
 
 

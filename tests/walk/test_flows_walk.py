@@ -53,7 +53,7 @@ def calling() -> Iterator[Lab]:
 def _web(lab: Lab, script: str) -> None:
     """Runs a script in the container of ``web``."""
     worker = lab.nodes["worker1"]
-    worker.docker("exec", worker.docker("ps", "-q", "--filter", "name=web").strip(), "bash", "-c", script)
+    worker.docker("exec", worker.containers_of("web")[0], "bash", "-c", script)
 
 
 def _answers(lab: Lab, address: str) -> Callable[[], bool]:

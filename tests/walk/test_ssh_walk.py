@@ -94,7 +94,7 @@ def test_a_container_started_on_a_worker_appears_with_its_node(swarm: Lab, start
 
 def test_a_shell_in_a_task_on_a_worker(swarm: Lab, start: Start) -> None:
     worker = swarm.nodes["worker2"]
-    ident = worker.docker("ps", "-q", "--filter", "label=com.docker.swarm.service.name=web").strip()
+    ident = worker.containers_of("web")[0]
     # GIVEN the tasks, at 80x24
     with start("tasks") as app:
         app.keys("/")

@@ -18,7 +18,6 @@ from tests.lab.engine_api import PATIENCE, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
-from tests.lab.node import LabNode
 from tests.lab.spec import LabSpec, NodeSpec
 from tests.walk.tmux import Tmux
 
@@ -48,10 +47,6 @@ def _create(lab: Lab, name: str, node: str, *more: str) -> None:
     )
 
 
-def _container(node: LabNode, service: str) -> str:
-    return node.docker("ps", "-q", "--filter", f"name={service}.").strip()
-
-
 def _trace(lab: Lab, *words: str) -> tuple[int, dict[str, Any]]:
     command = lab.manager.enter([sys.executable, "-m", "tui.cli", "trace", "--json", *words], cwd=ROOT)
     done = subprocess.run(command, capture_output=True, timeout=120)
@@ -63,7 +58,7 @@ def _trace(lab: Lab, *words: str) -> tuple[int, dict[str, Any]]:
 
 @contextmanager
 def _foreign_name(lab: Lab) -> Iterator[None]:
-    web = _container(lab.manager, "web")
+    web = lab.manager.containers_of("web")[0]
     lab.manager.docker("exec", web, "sh", "-c", "cp /etc/hosts /tmp/hosts; echo 192.0.2.9 db >>/etc/hosts")
     yield
     lab.manager.docker("exec", web, "sh", "-c", "cat /tmp/hosts >/etc/hosts")
@@ -79,9 +74,9 @@ def _proxy(lab: Lab) -> Iterator[None]:
 @contextmanager
 def _frozen(lab: Lab) -> Iterator[None]:
     worker = lab.nodes["worker1"]
-    worker.docker("pause", _container(worker, "db"))
+    worker.docker("pause", worker.containers_of("db")[0])
     yield
-    worker.docker("unpause", _container(worker, "db"))
+    worker.docker("unpause", worker.containers_of("db")[0])
 
 
 @contextmanager
@@ -112,7 +107,7 @@ def _no_virtual_address(lab: Lab) -> Iterator[None]:
     """Takes away what stands in for IPVS, which the lab's kernel lacks."""
     found = json.loads(lab.manager.docker("service", "inspect", "db", "--format={{json .Endpoint.VirtualIPs}}"))
     rule = ("OUTPUT", "-t", "raw", "-d", found[0]["Addr"].partition("/")[0], "-j", "DROP")
-    pid = lab.manager.docker("inspect", "--format={{.State.Pid}}", _container(lab.manager, "web")).strip()
+    pid = lab.manager.docker("inspect", "--format={{.State.Pid}}", lab.manager.containers_of("web")[0]).strip()
     lab.manager.run("nsenter", "-t", pid, "-n", "iptables", "-I", *rule)
     yield
     lab.manager.run("nsenter", "-t", pid, "-n", "iptables", "-D", *rule)
