@@ -13,7 +13,7 @@ import warnings
 from backends import folders
 from tui.frame import tabs
 
-VERSION = "0.7.3"
+VERSION = "0.7.4"
 
 #: (option, short, value name or empty, help); an empty help hides it.
 _OPTIONS: tuple[tuple[str, str, str, str], ...] = (

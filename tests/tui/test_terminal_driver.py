@@ -191,6 +191,60 @@ def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
         assert program.when(lambda data: "simulated" in screen(data), offset=offset)
 
 
+def test_the_sign_goes_though_the_screen_that_had_the_key_was_closed() -> None:
+    # GIVEN a screen that drops what was to be done after its next frame, as one does that closes
+    code = (
+        "from tui.cli import main; from tui.screens.main import MainScreen\n"
+        "def later(self, call, sender, kept=MainScreen._invoke_later):\n"
+        "    if '_key_done' not in repr(call) or self.app._driver._working._shown: kept(self, call, sender)\n"
+        f"MainScreen._invoke_later = later; main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(shown)
+        program.send(b"2")  # done once the app has taken over
+        assert program.when(lambda data: "━ Nodes ━" in screen(data))
+        # WHEN a key is pressed there, THEN the sign that comes does not stay
+        program.rest()
+        offset = program.written
+        program.send(b"j")
+        assert program.when(lambda data: b"working..." in data[offset:] and "simulated" in screen(data))
+
+
+def test_a_change_that_waits_for_its_frame_is_not_lost_with_the_sign() -> None:
+    # GIVEN a title that has changed, and waits for the next frame when the row of the sign is painted
+    code = (
+        "from tui.cli import main; from tui.screens.main import MainScreen\n"
+        "from tui.screens.painting import paint_row\n"
+        "def press(self, key):\n"
+        "    rule = self.page.rule; rule.show((('Another title', ''),)); self.page.show_rules = lambda: None\n"
+        "    rule._repaint_required = False; self._dirty_widgets.add(rule); paint_row(self, 0)\n"
+        f"MainScreen.press = press; main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(shown)
+        program.send(b"j")
+        # THEN it is shown
+        assert program.when(lambda data: "Another title" in screen(data))
+
+
+def test_what_is_closed_leaves_the_screen_though_a_hidden_widget_has_changed() -> None:
+    # GIVEN a key that takes a toast away and asks for a size, just after a hidden widget has changed
+    code = (
+        "from tui.cli import main; from tui.screens.main import MainScreen\n"
+        "def on_key(self, event):\n"
+        "    if event.key == 'j': return self.toast.say('Soon gone')\n"
+        "    self._compositor.update_widgets({self.box}); self.toast.hide(); self.page.rule.size\n"
+        f"MainScreen.on_key = on_key; main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code], columns=80, rows=24) as program:
+        assert program.when(shown)
+        program.send(b"j")
+        assert program.when(lambda data: "Soon gone" in screen(data))
+        # WHEN it is pressed, THEN the toast goes
+        program.send(b"k")
+        assert program.when(lambda data: b"Soon gone" in data and "Soon gone" not in screen(data))
+
+
 def test_a_window_that_is_back_at_its_size_is_painted_anew(terminal: TerminalProgram) -> None:
     assert terminal.when(lambda data: "? help" in screen(data))
     terminal.rest()

@@ -84,7 +84,9 @@ class FrameDriver(LendingDriver):
         self._loop.call_later(_SOON, self._app.call_after_refresh, self._key_done)
 
     def input_paused(self) -> None:
-        self._working.show_if_due(self._app.size.width)
+        if self._working.show_if_due(self._app.size.width):
+            # Again: a screen that closes, as the palette does, drops its calls.
+            self._loop.call_soon_threadsafe(self._app.call_after_refresh, self._key_done)
 
     def _key_done(self) -> None:
         if self._next is not None and self._loop.time() >= self._free_at:

@@ -44,7 +44,7 @@ from tui.screens.filtering import Filtering
 from tui.screens.page import Page
 from tui.screens.pages.contexts import contexts_table
 from tui.screens.pages.state import StatePage
-from tui.screens.painting import paint_now
+from tui.screens.painting import SteadyCompositor, paint_now
 from tui.screens.prompt import Prompt
 from tui.screens.registry import make_page, page_id
 from tui.screens.toast import Toast
@@ -95,6 +95,7 @@ class MainScreen(Screen[None]):
 
     def __init__(self, session: Session, keymap: Keymap, start: Place) -> None:
         super().__init__()
+        self._compositor = SteadyCompositor()
         self.session = session
         self.keymap = keymap
         self.past = History(start)

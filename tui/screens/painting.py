@@ -5,9 +5,19 @@ from __future__ import annotations
 import time
 from typing import Any
 
+from textual._compositor import Compositor
 from textual.geometry import Region
 from textual.screen import Screen
 from textual.widget import Widget
+
+
+class SteadyCompositor(Compositor):
+    """Keeps its map until the next layout. Textual's own drops it when a hidden widget changes and makes it anew at the
+    next question for a size; what has moved or gone by then is never painted. For screens on which nothing scrolls
+    widgets into sight."""
+
+    def update_widgets(self, widgets: set[Widget]) -> None:
+        super().update_widgets(widgets & self.visible_widgets.keys())
 
 
 def paint_now(screen: Screen[None]) -> None:
@@ -49,8 +59,10 @@ def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
 
 
 def paint_row(screen: Screen[Any], y: int) -> None:
-    """Paints a row at once."""
-    screen._compositor._dirty_regions.add(Region(0, y, screen.size.width, 1))
+    """Paints a row at once, and the widgets that wait for it: Textual takes them as painted after any frame."""
+    compositor = screen._compositor
+    compositor.update_widgets(screen._dirty_widgets & compositor.visible_widgets.keys())
+    compositor._dirty_regions.add(Region(0, y, screen.size.width, 1))
     screen._compositor_refresh()
 
 

@@ -20,12 +20,13 @@ class WorkingSign:
         """A key is on its way to the app."""
         self._due = True
 
-    def show_if_due(self, width: int) -> None:
-        """Writes the sign, unless the key is done."""
+    def show_if_due(self, width: int) -> bool:
+        """Writes the sign, unless the key is done; returns whether it stands."""
         with self._lock:
             if self._due and not self._shown:
                 self._shown = True
                 self._write(f"\x1b[1;{max(1, width - len(_WORD) + 1)}H\x1b[7m{_WORD}\x1b[m")
+            return self._shown
 
     def key_done(self) -> bool:
         """Returns whether the sign stands, and has to be painted over."""
