@@ -268,7 +268,7 @@ class Changer:
             reconnect=self.engine.connect,
             clock=self.clock,
             journal=self.journal,
-            entry=prepared.entry,
+            entry=replace(prepared.entry, time=self.now()),  # its question may have stood for long
             pull=lambda step: pull(self.engine, step, tell),
         )
         remember = verb_of(plan.request).remember

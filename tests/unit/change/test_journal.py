@@ -218,7 +218,7 @@ async def _planned(line: str, engine: StandIn) -> Plan:
 async def perform(made: Plan, engine: StandIn, journal: Journal, *, override: bool = False) -> Outcome:
     clock = NoWait()
     cluster: Any = SimpleNamespace(engine=engine, snapshot=world())
-    changer = Changer(cluster, journal, "prod", clock=clock)
+    changer = Changer(cluster, journal, "prod", clock=clock, now=clock.time)
     prepared = Prepared(made, world(), begun(made.request, "prod", clock.time()))
     return await changer.take(prepared, override=override)
 
