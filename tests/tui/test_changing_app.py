@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,6 +15,7 @@ from textual.pilot import Pilot
 
 from backends.change.line import parse_line
 from backends.change.request import Request
+from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.cluster import EngineCluster
@@ -207,19 +209,39 @@ async def test_an_image_that_no_registry_knows_and_what_restarts_are_one_questio
         assert not s.app.main.box.has_keys
 
 
-async def test_a_warning_comes_when_the_change_is_taken_and_its_success_covers_nothing() -> None:
+async def test_a_warning_comes_once_when_the_change_is_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+    running, follow = asyncio.Event(), Changer.follow
+
+    async def held(*arguments: Any, **more: Any) -> Any:
+        await running.wait()
+        return await follow(*arguments, **more)
+
+    monkeypatch.setattr(Changer, "follow", held)
     async with stage() as s:
-        # GIVEN a registry that does not answer
+        # GIVEN a registry that does not answer, and an error that nobody has read
         s.server.faults.set("/distribution", "error")
-        # WHEN a service is created
-        await s.line("docker service create --name late hshar/webapp:9")
-        # THEN the warning is there before the service runs
-        await s.until(lambda: bool(s.app.main.toast.text), "the warning")
-        assert s.app.main.toast.text.startswith("Create service late: image hshar/webapp:9 could not be accessed")
-        # AND once it is read, the success stands beside the tabs
+        toast = s.app.main.toast
+        toast.say("Unread.")
+        # WHEN two services are created
+        s.app.main.change(*(f"docker service create --name {one} hshar/webapp:9" for one in "ab"), targets=())
+        # THEN the warning stands beside the error before the first one runs
+        await s.until(lambda: "could not be accessed" in toast.text, "the warning")
+        assert toast.text.startswith("Unread.\n")
+        # AND once it is read, neither the second one nor the success brings it back
         await s.pilot.press("escape")
-        await s.see("✓ late created in ")
-        assert not s.app.main.toast.text
+        running.set()
+        await s.see("b created in ")
+        assert not toast.text
+
+
+async def test_the_journal_has_the_time_of_the_answer_not_of_the_question() -> None:
+    async with stage() as s:
+        await s.line("scale webapp1=1")
+        await s.see("Scale webapp1?")
+        asked = time.time()
+        await s.pilot.press("y")
+        await s.until(lambda: s.outcomes == ["done"], "its end")
+        assert s.app.main.change_flow.changer.journal.tail()[0].time >= asked - 0.001
 
 
 async def test_while_it_converges_its_tasks_are_kept_fresh_on_any_page() -> None:

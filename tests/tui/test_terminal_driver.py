@@ -192,22 +192,21 @@ def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
 
 
 def test_the_sign_goes_though_the_screen_that_had_the_key_was_closed() -> None:
-    # GIVEN a screen that drops what was to be done after its next frame, as one does that closes
+    # GIVEN that the call which a key leaves for after its frame is lost, as it is on a screen that closes
     code = (
-        "from tui.cli import main; from tui.screens.main import MainScreen\n"
-        "def later(self, call, sender, kept=MainScreen._invoke_later):\n"
-        "    if '_key_done' not in repr(call) or self.app._driver._working._shown: kept(self, call, sender)\n"
-        f"MainScreen._invoke_later = later; main({_RUN[3:]!r})"
+        "from tui.cli import main; from tui.frame.driver import FrameDriver\n"
+        "FrameDriver._typed = lambda self, message: self._app.post_message(message)\n"
+        f"main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(shown)
-        program.send(b"2")  # done once the app has taken over
-        assert program.when(lambda data: "━ Nodes ━" in screen(data))
-        # WHEN a key is pressed there, THEN the sign that comes does not stay
-        program.rest()
-        offset = program.written
-        program.send(b"j")
-        assert program.when(lambda data: b"working..." in data[offset:] and "simulated" in screen(data))
+        # WHEN keys are pressed, THEN the sign goes: only then can a second one come
+        deadline = time.monotonic() + 60
+        while program.since(0).count(b"working...") < 2:
+            assert time.monotonic() < deadline
+            program.send(b"j")
+            time.sleep(0.3)
+        assert program.when(lambda data: data.count(b"working...") >= 2 and "simulated" in screen(data))
 
 
 def test_a_change_that_waits_for_its_frame_is_not_lost_with_the_sign() -> None:

@@ -85,7 +85,7 @@ class FrameDriver(LendingDriver):
 
     def input_paused(self) -> None:
         if self._working.show_if_due(self._app.size.width):
-            # Again: a screen that closes, as the palette does, drops its calls.
+            # The call of ``_typed`` may be lost: a screen that closes, as the palette does, drops its calls.
             self._loop.call_soon_threadsafe(self._app.call_after_refresh, self._key_done)
 
     def _key_done(self) -> None:

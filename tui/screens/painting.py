@@ -1,4 +1,4 @@
-"""Short cuts through Textual's painting. They use its private parts, which is why its version is pinned."""
+"""Short cuts and repairs of Textual's painting. They use its private parts, which is why its version is pinned."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from textual.widget import Widget
 
 class SteadyCompositor(Compositor):
     """Keeps its map until the next layout. Textual's own drops it when a hidden widget changes and makes it anew at the
-    next question for a size; what has moved or gone by then is never painted. For screens on which nothing scrolls
-    widgets into sight."""
+    next question for a size; what has moved or gone by then is never painted. A container that scrolls its
+    widgets would still drop the map: ours scroll lines."""
 
     def update_widgets(self, widgets: set[Widget]) -> None:
         super().update_widgets(widgets & self.visible_widgets.keys())

@@ -1,4 +1,4 @@
-"""An error that must be read: over the lower right corner until a key is pressed."""
+"""An error or a warning that must be read: over the lower right corner until a key is pressed."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ WIDTH, ROWS = 62, 8
 
 
 class Toast(Widget):
-    """Not boxed, since it takes no keys: a bar in ``err`` beside the text."""
+    """Not boxed, since it takes no keys: a bar in its tone beside the text."""
 
     DEFAULT_CSS = """
     Toast { layer: toast; display: none; position: absolute; }
@@ -47,6 +47,15 @@ class Toast(Widget):
         if self.is_attached:
             self._since = self._clock.now()
             self.fit()
+
+    def add(self, text: str, tone: str = "err") -> None:
+        """Shows a text with the one that nobody has read yet: errors first, then the newer one."""
+        if not self._text:
+            self.say(text, tone)
+        elif self._tone == "err" != tone:
+            self.say(f"{self._text}\n{text}")
+        elif text not in self._text:
+            self.say(f"{text}\n{self._text}", tone)
 
     @property
     def _clock(self) -> KeyClock:

@@ -239,7 +239,14 @@ class ChangeFlow:
         screen, plan, several = self._screen, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
         # Without a question, the warnings of the plan have not been seen yet.
-        warnings = dict.fromkeys(plan.warned if plan.verdict is Verdict.DO else ())
+        unseen = plan.warned if plan.verdict is Verdict.DO else ()
+        seen = {*plan.warned} - {*unseen}
+
+        def warn(outcome: Outcome) -> None:
+            """At once: at the end of the change the toast would cover what the user does next."""
+            if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
+                seen.update(new)
+                screen.toast.add(" ".join((f"{plan.title}:", *new)), "warn")
 
         def taken(outcome: Outcome, goals: Sequence[Goal]) -> None:
             nonlocal on_done
@@ -248,10 +255,7 @@ class ChangeFlow:
             if plan.command.startswith("docker swarm "):
                 screen.cluster.refresh()  # no event tells an engine's own part in a swarm
             screen.watch_soon()
-            # Now, not at the end: by then the user is at something else, which the toast would cover.
-            warnings.update(dict.fromkeys(text for text in outcome.warnings if text not in plan.warned))
-            if warnings:
-                screen.toast.say(" ".join((f"{plan.title}:", *warnings)), "warn")
+            warn(outcome)
             if on_done is not None:
                 on_done(outcome)
                 on_done = None  # of several changes the first counts
@@ -260,9 +264,11 @@ class ChangeFlow:
             elif change.then:
                 screen.say(f"Another engine is shown{_not_begun(change.then, ': ')}.", bad=True)
 
-        def followed(_: Outcome, goals: Sequence[Goal]) -> None:
+        def followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
             sent.goals = (*sent.goals, *goals)
             screen.watch_soon()
+            if outcome.state is OutcomeState.DONE:
+                warn(outcome)
 
         def tell(text: str) -> None:
             sent.status = text
@@ -280,7 +286,7 @@ class ChangeFlow:
                     end = await batch.make(tell, followed)
                     if end.outcome.state is OutcomeState.DONE:
                         taken(end.outcome, ())
-                        screen.say(end.text, bad=not end.good)
+                        (screen.say if end.good else screen.toast.add)(end.text)
                     else:
                         self._refused(end.text, change)
                     return
@@ -290,7 +296,7 @@ class ChangeFlow:
                     if not sent.taken and change.on.refused is not None:
                         change.on.refused(batch.told(ends), "", "")
                         return
-                    screen.say(batch.told(ends), bad=not good)
+                    (screen.say if good else screen.toast.add)(batch.told(ends))
                     if good and change.on.ended is not None:
                         change.on.ended()
                     return
@@ -366,7 +372,7 @@ class ChangeFlow:
             change.on.refused(outcome.sentence, outcome.finding.flag if outcome.finding else "", original)
         elif not end.good:
             rest = _not_begun(change.then, " ") if outcome.state is not OutcomeState.DONE else ""
-            self._screen.say(f"{end.text}{rest}", bad=True)
+            self._screen.toast.add(f"{end.text}{rest}")
         else:
             self._screen.say(end.sentence)
 
