@@ -140,6 +140,9 @@ def test_a_shell_in_a_local_container_answers_and_nano_saves(lab: Lab, app: Tmux
     app.keys("Enter")
     app.wait("\n30 100")
     app.resize(80, 24)
+    app.type("until stty size | grep -q '24 80'; do sleep 0.1; done; echo back $((40+2))")
+    app.keys("Enter")
+    app.wait("back 42")
     # AND nano edits and saves a file
     path = f"/tmp/hello-{time.time_ns()}.txt"
     app.type(f"nano {path}")

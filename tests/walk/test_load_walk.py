@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -23,10 +24,10 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture
 def busy(lab: Lab) -> Iterator[str]:
-    """A container on the worker that wants a whole core and gets half of one, in slices so short that each second is
-    like the next, also on a busy machine."""
+    """A container on the worker that wants a whole core and gets a fifth of one, in slices so short that each second
+    is like the next, also on a busy machine."""
     worker = lab.nodes["worker1"]
-    loop, limit = "while :; do :; done", ("--cpu-period", "10000", "--cpu-quota", "5000")
+    loop, limit = "while :; do :; done", ("--cpu-period", "20000", "--cpu-quota", "4000")
     ident = worker.docker("run", "-d", "--name", "burner", "-m", "20m", *limit, BOX, "sh", "-c", loop).strip()
     yield ident
     worker.docker("rm", "-f", ident)
@@ -35,6 +36,15 @@ def busy(lab: Lab) -> Iterator[str]:
 def readers(lab: Lab) -> list[str]:
     """Nodes on which something of ours runs."""
     return [name for name, node in lab.nodes.items() if "dnet-tui reads" in node.run("ps", "-eo", "args")]
+
+
+def cpu_by_docker(lab: Lab, ident: str) -> float:
+    """Percent of a core by the engine's counters. ``docker stats`` prints more where a hypervisor steals time: it
+    leaves that time out of the whole."""
+    told = lab.nodes["worker1"].api("GET", f"/containers/{ident}/stats?stream=false")
+    used = told["cpu_stats"]["cpu_usage"]["total_usage"] - told["precpu_stats"]["cpu_usage"]["total_usage"]
+    took = datetime.fromisoformat(told["read"]) - datetime.fromisoformat(told["preread"])
+    return used / 1e7 / took.total_seconds()
 
 
 def test_the_busiest_container_is_on_top_and_its_figures_are_dockers(lab: Lab, busy: str) -> None:
@@ -46,9 +56,8 @@ def test_the_busiest_container_is_on_top_and_its_figures_are_dockers(lab: Lab, b
     for _ in range(5):
         command = [sys.executable, "-m", "tui.cli", "stats", "--json", "burner"]
         measuring = subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.PIPE)
-        told = lab.nodes["worker1"].docker("stats", "--no-stream", "--format", "{{.CPUPerc}}", busy)
+        docker = cpu_by_docker(lab, busy)
         ours = json.loads(measuring.communicate(timeout=60)[0])
-        docker = float(told.strip().rstrip("%"))
         if abs(ours["cpu"] - docker) <= 0.05 * docker:
             break
     else:
