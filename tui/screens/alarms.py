@@ -164,9 +164,8 @@ class AlarmWatch:
                     said = errors.read(500).decode("utf-8", "replace").strip().partition("\n")[0]
                     failure += f": {said}" if failure and said else ""
         self.state = replace(self.state, failures={**self.state.failures, alarm.id: failure})
-        toast, text = self._screen.toast, f"The alarm command {os.path.basename(program)}: {failure}"
-        if failure and text not in toast.text:
-            toast.say(f"{toast.text}\n{text}".strip("\n"))
+        if failure:
+            self._screen.toast.add(f"The alarm command {os.path.basename(program)}: {failure}")
 
     # Keys
 
