@@ -7,7 +7,7 @@ DEV    := $(VENV)/.installed-dev
 # An environment whose Python is gone or was replaced by another version is made anew.
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
-.PHONY: run demo test newest lock check lint types bench lab screenshots clean help
+.PHONY: run demo test newest lock check lint types bench lab dist image test-dist screenshots clean help
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -48,11 +48,22 @@ bench: $(DEV) ## measure: start-up, CPU, memory, key to repaint, bytes written, 
 lab: $(DEV) ## a real three-node Swarm on this machine with dnet-tui in its manager (root, Linux)
 	$(BIN)/python -m tests.lab run
 
+dist: $(DEV) ## build dist/: wheel, sdist, the self-contained tarball and the .deb (Debian or Ubuntu; root or sudo once)
+	@bash scripts/package/dist.sh $(BIN)/python
+
+image: dist ## build the container image with Docker, and save it in dist/ for `docker load`
+	docker build -t dnet-tui $(ARGS) dist
+	docker save -o dist/dnet-tui-image-$$(uname -m).tar dnet-tui
+	gzip -f dist/dnet-tui-image-$$(uname -m).tar
+
+test-dist: dist ## try tarball, .deb and image on bare Debian roots and in the lab (root)
+	DNET_LAB=require $(BIN)/python -m pytest tests/package $(ARGS)
+
 screenshots: $(DEV) ## make screenshots/ anew from the real app on the demo cluster
 	$(BIN)/python -m screenshots.make
 
 clean: ## remove the environment and caches
-	rm -rf $(VENV) .venv-newest .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	rm -rf dist $(VENV) .venv-newest .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 
 $(STAMP): requirements.txt scripts/venv.sh
 	@sh scripts/venv.sh $(PYTHON) $(VENV) requirements.txt

@@ -1,4 +1,4 @@
-"""Folders of this user: home, configuration and state; defined here only.
+"""Folders of this user: home, configuration, state and cache; defined here only.
 
 Standard library only, and little of it: this is imported in the first milliseconds.
 """
@@ -50,6 +50,27 @@ def config_file(environ: Mapping[str, str] | None = None) -> str:
 def state(environ: Mapping[str, str] | None = None) -> str:
     """Returns the folder of journal, history and log, in ``XDG_STATE_HOME``."""
     return _folder("XDG_STATE_HOME", ".local/state", environ)
+
+
+def cache() -> str:
+    """Returns the folder of compiled modules, in ``XDG_CACHE_HOME``."""
+    return _folder("XDG_CACHE_HOME", ".cache", None)
+
+
+def make_private(path: str) -> bool:
+    """Makes a folder; returns whether it is this user's, and nobody else may write in it. Makes
+    nothing in another user's folder, as ``HOME`` may be under sudo."""
+    above = os.path.dirname(path)
+    try:
+        while not os.path.exists(above):
+            above = os.path.dirname(above)
+        if os.stat(above).st_uid != os.geteuid():
+            return False
+        os.makedirs(path, mode=0o700, exist_ok=True)
+        found = os.stat(path)
+    except OSError:
+        return False
+    return found.st_uid == os.geteuid() and not found.st_mode & 0o022
 
 
 def _folder(variable: str, default: str, environ: Mapping[str, str] | None) -> str:

@@ -17,6 +17,7 @@ from errno import EADDRNOTAVAIL
 from ipaddress import ip_address
 from socket import AF_INET, AF_INET6, inet_ntop
 
+from backends import own_container
 from backends.api import Cluster, ExecRequest, ExecSession, Json
 from backends.change.spec import as_object, nested
 from backends.engine.exec import HijackedExec
@@ -255,6 +256,9 @@ class Forwards:
     async def add(self, key: Key, name: str, port: int, local: int = 0, address: str = "127.0.0.1") -> Forward:
         """Forwards a port of a container. Without ``local`` it gets the same number here, 8080 for 80, or a free one.
         Raises ``BackendError`` where the port is not reached, or the local one is taken."""
+        # Only ``docker run -p`` could lead to the port, and never to the container's loopback.
+        if address not in ("0.0.0.0", "::") and (lacking := own_container.hint(own_container.Part.NETWORK)):
+            raise Unreachable(lacking)
         container = await container_at(self._cluster, key)
         dialer = Dialer(self._cluster, container, port)
         (await dialer.dial()).close()

@@ -1,4 +1,4 @@
-"""Local machine: commands, login shells, and whether an engine is on it."""
+"""Local machine: commands, login shells, and whether an engine is on it. In dnet-tui's image it is the host."""
 
 from __future__ import annotations
 
@@ -8,16 +8,18 @@ import fcntl
 import os
 import pty
 import pwd
+import shlex
 import signal
 import struct
 import sys
 import termios
 from asyncio import subprocess
 
-from backends import folders
+from backends import folders, own_container
 from backends.api import Completed
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import EngineInfo
+from backends.own_container import Part
 from backends.transport.pipe import PlainPipe, TcpPipe
 
 #: Bytes that are kept of each stream; the rest is only counted.
@@ -26,10 +28,18 @@ _CAP = 256 * 1024
 _CONNECT_LIMIT = 3.0
 
 
+def _python() -> str:
+    """Returns our own Python; empty in the image, whose files the host does not have."""
+    return "" if own_container.inside() else sys.executable
+
+
 async def _start(command: str, *, stdin: int, stderr: int) -> subprocess.Process:
+    words = own_container.host_command(command) if own_container.inside() else ["sh", "-c", command]
+    # The programs for the nodes take our own Python where this machine has none.
+    environ = {**os.environ, "DNET_TUI_PYTHON": _python()}
     try:
         return await asyncio.create_subprocess_exec(
-            "sh", "-c", command, stdin=stdin, stdout=subprocess.PIPE, stderr=stderr, start_new_session=True
+            *words, stdin=stdin, stdout=subprocess.PIPE, stderr=stderr, env=environ, start_new_session=True
         )
     except OSError as error:
         raise Unreachable(f"sh cannot be started here: {error.strerror}.", original=str(error)) from error
@@ -76,10 +86,9 @@ class Here:
     """Implements ``backends.joining.machine.Machine``."""
 
     sudo = False
-    python = sys.executable
 
     def __init__(self, name: str = "this machine") -> None:
-        self.name = name
+        self.name, self.python = name, _python()
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
         return await run_here(command, limit)
@@ -127,12 +136,14 @@ class LocalSession:
         await self._process.wait()
 
 
-def elsewhere(endpoint: str, engine: EngineInfo | None, host: str) -> str:
+def elsewhere(endpoint: str, engine: EngineInfo | None, host: str, needs: Part = Part.PROCESSES) -> str:
     """Returns the reason why an engine is not on this machine, whose name is ``host``; empty where it is, or is not
     connected yet. A socket may be forwarded here from another machine (``ssh -L``), or into a container: the engine's
-    own name tells."""
+    own name tells. ``needs`` is the part of the host without which our own container is another machine."""
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"
+    if lacking := own_container.missing(needs):
+        return lacking
     name = engine.name if engine is not None else ""
     if name and host and name.partition(".")[0] != host.partition(".")[0]:
         return f"its socket is here, on {host}, and it is not"
@@ -152,6 +163,18 @@ def login_shell() -> str:
         named = ""
     found = (path for path in (os.environ.get("SHELL", ""), named) if path and os.access(path, os.X_OK))
     return next(found, "/bin/sh")
+
+
+def _login(command: str) -> tuple[str, list[str]]:
+    """Returns the program and the arguments that start the login shell, or run ``command`` in it."""
+    if own_container.inside():
+        find = 'SHELL=$(getent passwd "$(id -u)" | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/sh; export SHELL'
+        words = own_container.host_command(f'{find}; exec "$SHELL" {shlex.join(["-c", command]) if command else "-l"}')
+        return words[0], words
+    shell = login_shell()
+    # A dash before its name marks a login shell (login(1)).
+    name = f"-{os.path.basename(shell)}"
+    return shell, [name, "-c", command] if command else [name]
 
 
 def _home() -> str:
@@ -241,10 +264,7 @@ async def open_local_shell(
 ) -> LocalShell:
     """Opens the login shell of the current user, or ``command`` in it, on a terminal of ``size`` (columns, rows).
     Raises ``Unreachable`` if it cannot be started."""
-    shell = login_shell()
-    # A dash before its name marks a login shell (login(1)).
-    name = f"-{os.path.basename(shell)}"
-    arguments = [name, "-c", command] if command else [name]
+    shell, arguments = _login(command)
     master, slave = pty.openpty()
     try:
         fcntl.ioctl(master, termios.TIOCSWINSZ, struct.pack("HHHH", size[1], size[0], 0, 0))

@@ -19,6 +19,7 @@ from backends.change.network.subnets import Route
 from backends.errors import BackendError
 from backends.local_machine import elsewhere
 from backends.model import Link, LinkState, Node, Snapshot
+from backends.own_container import Part
 from backends.routes_text import COMMAND, FILES, Interface, Told, sections, told
 
 _log = logging.getLogger(__name__)
@@ -176,7 +177,7 @@ class RouteBook:
 
     async def _own(self, node_id: str, name: str) -> NodeRoutes | str:
         """Reads this machine, if the engine is on it: a forwarded socket belongs to another one."""
-        why = elsewhere(self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host())
+        why = elsewhere(self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), Part.NETWORK)
         if why:
             return f"not asked: {why}"
         return machine_of(node_id, name, await asyncio.to_thread(self._here))

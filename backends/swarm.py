@@ -11,12 +11,14 @@ from collections.abc import Callable, Mapping
 from socket import gethostname
 from typing import TYPE_CHECKING
 
+from backends import own_container
 from backends.api import Engine, ExecRequest, ExecSession, Interest, Transport
 from backends.cluster import FIRST_INTEREST, EngineCluster
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable
 from backends.local_machine import Here, connect_here, elsewhere, open_local_shell, run_here
 from backends.model import Changes, Key, Kind, LinkState, Node
+from backends.own_container import Part
 from backends.transport.base import transport_for
 
 if TYPE_CHECKING:
@@ -88,7 +90,10 @@ class SwarmCluster(EngineCluster):
 
     @property
     def local(self) -> bool:
-        return not self.over_ssh and not elsewhere(self.engine.endpoint, self.snapshot.engine, gethostname())
+        return not self.over_ssh and not self._elsewhere()
+
+    def _elsewhere(self, needs: Part = Part.PROCESSES) -> str:
+        return elsewhere(self.engine.endpoint, self.snapshot.engine, gethostname(), needs)
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
@@ -159,7 +164,7 @@ class SwarmCluster(EngineCluster):
         return await self._machines.run(await self._target(node_id), command, limit)
 
     async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
-        if node_id == self.snapshot.node_id and self.local:
+        if node_id == self.snapshot.node_id and not self.over_ssh and not self._elsewhere(Part.NETWORK):
             return await connect_here(host, port)
         return await self._machines.connect(await self._target(node_id), host, port)
 
@@ -289,7 +294,9 @@ class SwarmCluster(EngineCluster):
             way = self._machines.first_login() if self.over_ssh else None
             if way is None:
                 name = node.name if node is not None else "This engine's machine"
-                why = elsewhere(self.engine.endpoint, self.snapshot.engine, gethostname())
+                why = self._elsewhere()
+                if why == own_container.missing(Part.PROCESSES):
+                    raise Unreachable(f"{why}.")
                 raise Unreachable(f"{name} is not this machine: {why}.", hint="-H ssh://HOST reaches it as a machine.")
             return way
         if node is None:

@@ -31,8 +31,8 @@ cat >"$dir/bin/dnet-tui" <<'SCRIPT'
 self=$0
 case $self in */*) ;; *) self=./$self ;; esac
 if [ -L "$self" ]; then self=$(readlink -f "$self"); fi
-exec "${self%/*}/python" -P -m tui "$@"
+exec "${self%/*}/python" -P -m dnet_tui "$@"
 SCRIPT
 chmod 755 "$dir/bin/dnet-tui"
 # The compiled form is written now: without it the first start takes half a second more.
-"$dir/bin/python" -m compileall -q backends tui
+"$dir/bin/python" -m compileall -q dnet_tui.py backends tui

@@ -13,10 +13,12 @@ import warnings
 from backends import folders
 from tui.frame import tabs
 
-VERSION = "0.7.4"
+VERSION = "0.8.0"
+PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
 
 #: (option, short, value name or empty, help); an empty help hides it.
-_OPTIONS: tuple[tuple[str, str, str, str], ...] = (
+Option = tuple[str, str, str, str]
+OPTIONS: tuple[Option, ...] = (
     ("--host", "-H", "URL", "engine to start on: unix:///path, tcp://host:2376 or ssh://user@host"),
     ("--context", "-c", "NAME", "docker context to use, as `docker context ls` names it"),
     ("--demo", "", "", "the built-in demo cluster: a made-up swarm, nothing in it is real"),
@@ -62,6 +64,13 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("cp", "copy files between this machine and a container on any node"),
     ("forward", "make ports of a container reachable on this machine, until ctrl-c"),
     ("config", "print the path of the configuration and its mistakes, or a sample"),
+    ("completion", "print the script that completes options and names in bash, zsh or fish"),
+    ("man", "print the manual page"),
+)
+NOTES = (
+    "Which engine: --host, --context, DOCKER_HOST (with DOCKER_TLS_VERIFY and DOCKER_CERT_PATH), the current\n"
+    "docker context, the default socket; the first of these that is set.\n"
+    "Inside: ? lists all keys, : takes commands, ctrl+q quits.\n"
 )
 #: Options that mean something to sub-commands as well, before or behind their name.
 SHARED = frozenset(
@@ -114,8 +123,8 @@ def parse(arguments: list[str]) -> StartOptions:
 def take(options: StartOptions, word: str, rest: list[str], known: frozenset[str] = frozenset()) -> str:
     """Reads one option, whose value may be the first of ``rest``; returns its long name. Raises ``UsageError``,
     also for one that is not in ``known`` where that is given."""
-    long = {option: value for option, _, value, _ in _OPTIONS}
-    short = {letter: option for option, letter, _, _ in _OPTIONS if letter}
+    long = {option: value for option, _, value, _ in OPTIONS}
+    short = {letter: option for option, letter, _, _ in OPTIONS if letter}
     name, equals, given = word.partition("=")
     if not word.startswith("--") and word[:2] in short:
         # -H URL, -HURL and -H=URL, as docker takes them.
@@ -160,7 +169,7 @@ def check(options: StartOptions) -> None:
         raise UsageError("--demo is a cluster of its own; it cannot be combined with --host or --context")
 
 
-def option_rows(options: tuple[tuple[str, str, str, str], ...], known: frozenset[str] = frozenset()) -> str:
+def option_rows(options: tuple[Option, ...], known: frozenset[str] = frozenset()) -> str:
     """Options as ``--help`` lists them, one row or more each; of ``known`` ones only, where that is given."""
     rows = []
     for option, letter, value, text in options:
@@ -173,23 +182,23 @@ def option_rows(options: tuple[tuple[str, str, str, str], ...], known: frozenset
 
 def shared_rows() -> str:
     """The options that sub-commands share with the program itself."""
-    return option_rows(_OPTIONS, SHARED)
+    return option_rows(OPTIONS, SHARED)
 
 
 def help_text() -> str:
     """Text of ``--help``."""
+    from tui.text.clean import clean
+
     commands = "\n".join(f"  {name:<24}{_wrapped(text, 26, 78)}" for name, text in COMMANDS)
     return (
-        "dnet-tui  the cockpit for Docker Swarm and Docker networks in a terminal\n\n"
+        f"dnet-tui  {PURPOSE}\n\n"
         "usage: dnet-tui [options]\n"
         "       dnet-tui [options] COMMAND ...    without the screen, for scripts; COMMAND --help says more\n\n"
-        + option_rows(_OPTIONS)
+        + option_rows(OPTIONS)
         + "\n\ncommands:\n"
         + commands
-        + "\n\n"
-        "Which engine: --host, --context, DOCKER_HOST (with DOCKER_TLS_VERIFY and DOCKER_CERT_PATH), the current\n"
-        "docker context, the default socket; the first of these that is set.\n"
-        "Inside: ? lists all keys, : takes commands, ctrl+q quits.\n"
+        + f"\n\n{NOTES}"
+        + f"Configuration: {clean(folders.short(folders.config_file()))}; dnet-tui config --sample prints one.\n"
     )
 
 

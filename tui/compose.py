@@ -10,7 +10,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from backends import docker_config, folders
+from backends import docker_config, folders, own_container
 from backends.contexts import EndpointSpec, list_contexts, resolve, written
 from backends.errors import BackendError
 from tui import logfile
@@ -216,7 +216,8 @@ def run(options: StartOptions, opening: Opening) -> int:
     if not (options.demo or options.scene) and (told := docker_config.load(os.environ, Path(folders.home())).problem):
         wrong.append(told)
     wrong[: bool(config.misread)] = filter(None, [config.misread])
-    wrong += filter(None, [unlogged])
+    homeless = "" if options.demo or options.scene else own_container.hint(own_container.Part.HOME)
+    wrong += filter(None, [homeless, unlogged])
     for problem in wrong:
         _log.warning("configuration: %s", problem)
     look = Look(choice=opening.choice, ascii=opening.ascii, interval=1 / (SLOW_FPS if config.slow_link else config.fps))

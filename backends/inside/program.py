@@ -29,8 +29,8 @@ def load(modules):
     made.main()
 """
 
-#: Where Python may be. Its own library is needed, too.
-_PYTHONS = "python3 /usr/bin/python3 /usr/libexec/platform-python"
+#: Where Python may be; the last is our own, on this machine. Its own library is needed, too.
+_PYTHONS = 'python3 /usr/bin/python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"'
 
 #: First line of the input for the shell: root runs the program at once, another user by ``sudo`` where that is allowed.
 _CHOOSE = (

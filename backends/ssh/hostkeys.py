@@ -25,6 +25,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from backends import own_container
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
 from backends.ssh.target import Target
 
@@ -173,7 +174,8 @@ class KnownHosts:
             )
         return HostKeyUnknown(
             f"The host key of {target.key_name} is not known here: {told['fingerprint']}.",
-            hint="Compare it on the machine itself: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub",
+            hint=own_container.hint(own_container.Part.SSH)
+            or "Compare it on the machine itself: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub",
             key=shown.export_public_key("openssh").decode().strip(),
             known_as=known_as,
             **told,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import socket
 
+from backends import own_container
 from backends.errors import AuthRefused, BackendError, Disconnected, HostKeyRefused, TimedOut, Unreachable, last_address
 from backends.ssh.login import Login
 from backends.ssh.names import written
@@ -97,7 +98,7 @@ def _refused(target: Target, login: Login | None, original: str) -> AuthRefused:
     tried = ", ".join(dict.fromkeys(login.record.tried)) if login else ""
     offered = ", ".join(login.offered) if login else ""
     message = f"{target.host} refuses the login of {target.user}"
-    hints = list(login.record.withheld) if login else []
+    hints = [*filter(None, [own_container.hint(own_container.Part.SSH)]), *(login.record.withheld if login else ())]
     locked = list(dict.fromkeys(login.record.locked)) if login else []
     for key in locked:
         hints.append(f"The passphrase of {key} was not given; ssh-add {key} unlocks it where an agent runs.")

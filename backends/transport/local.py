@@ -10,6 +10,7 @@ import re
 import socket
 import stat
 
+from backends import own_container
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable
 from backends.transport.base import MAX_SOCKET_PATH, PrivateDirectory
@@ -77,7 +78,8 @@ def explain(path: str, error: OSError) -> BackendError:
     if isinstance(error, FileNotFoundError):
         return Unreachable(
             f"There is no socket {path}.",
-            hint="Is Docker installed, and its engine running? Try: systemctl start docker",
+            hint=own_container.hint(own_container.Part.SOCKET)
+            or "Is Docker installed, and its engine running? Try: systemctl start docker",
             original=original,
         )
     if isinstance(error, PermissionError):

@@ -13,7 +13,7 @@ TITLE = "dnet-tui reads load"
 #: First line of the input; the programs for Python and for awk are the next two. A Python may be too old, or be there
 #: without its library. Awk cannot wait for time and input at once: it gets an empty line each second.
 _CHOOSE = (
-    "for python in python3 /usr/libexec/platform-python; do "
+    'for python in python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"; do '
     'if "$python" -SEc "import enum, json, resource, zlib" </dev/null 2>/dev/null; then '
     'exec "$python" -SEc "import sys; exec(sys.stdin.buffer.raw.readline())" "$0"; fi; done; '
     "read -r python; read -r program; "

@@ -32,6 +32,8 @@ class Client:
     """Whether what was written since a key shows that the cursor has moved."""
     controlling: bool = False
     """Whether it wants a controlling terminal."""
+    path: str = ""
+    """The program's file, where it is one."""
 
     def start(
         self, engine: BenchEngine, view: str = "containers", *, columns: int = 160, rows: int = 48, **more: str
@@ -70,7 +72,7 @@ def lazydocker() -> Client | None:
         return [path], {**private, "DOCKER_HOST": f"unix://{engine.socket}"}
 
     # It draws what it lists and shows of the container under its cursor; a clock or a chart has no name.
-    return Client("lazydocker", command, lambda data: _NAME in visible(data), controlling=True)
+    return Client("lazydocker", command, lambda data: _NAME in visible(data), controlling=True, path=path)
 
 
 def _installed() -> str | None:

@@ -82,7 +82,7 @@ def test_help_names_every_option_that_is_not_hidden() -> None:
     done = run("--help")
     # THEN every option is there but the one for development
     assert done.returncode == 0
-    shown = {option for option, _, _, text in cli._OPTIONS if text}
+    shown = {option for option, _, _, text in cli.OPTIONS if text}
     assert all(option in done.stdout for option in shown)
     assert "--scene" not in done.stdout
     assert max(len(line) for line in done.stdout.splitlines()) <= 110

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from backends import own_container
 from backends.api import ExecRequest
 from backends.model import Container, Key, Kind, LinkState, Snapshot
 from tui.actions.entering import HELD, entrances, unread, why_not_reached
@@ -31,14 +32,14 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
     return next((c for c in listed if c is not None), f"the container of {found[0].name} is not listed yet")
 
 
-def node_shell(snapshot: Snapshot, key: Key, *, reaching: bool, has_own: bool = False) -> str:
-    """Why there is no login shell on a machine; empty where there is one. ``has_own``: there is one on the machine
-    of the engine we are started on, which is this one or is reached over SSH."""
+def node_shell(snapshot: Snapshot, key: Key, *, reaching: bool, own: str) -> str:
+    """Why there is no login shell on a machine; empty where there is one. ``own`` is that answer for the machine of the
+    engine we are started on."""
     node = snapshot.nodes.get(key.id)
     if node is None:
         return "the node is gone"
     if key.id == snapshot.node_id:
-        return "" if has_own else f"{node.name} is reached by its engine's address only"
+        return own
     if not reaching:
         return f"{node.name} is not reached from here"
     link = snapshot.links.get(key.id)
@@ -47,15 +48,22 @@ def node_shell(snapshot: Snapshot, key: Key, *, reaching: bool, has_own: bool = 
     return ""
 
 
+def _own_shell(context: ActionContext) -> str:
+    """Why there is no shell on the first engine's machine; empty where that is this one, or is reached over SSH."""
+    cluster, snapshot = context.ui.cluster, context.snapshot
+    if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
+        return ""
+    lacking = own_container.missing(own_container.Part.PROCESSES) if cluster.engine.endpoint.startswith("unix:") else ""
+    return lacking or f"{snapshot.node_name(snapshot.node_id)} is reached by its engine's address only"
+
+
 def can_enter(context: ActionContext, needs: str = "a shell needs") -> Applies:
     """Tells whether the row has a container, or is a machine, that can be entered; ``needs`` as in ``entrances``."""
     key = context.target
     if key is None:
         return ""
     if key.kind is Kind.NODE:
-        nodes = context.ui.cluster.nodes
-        has_own = nodes is not None and (nodes.over_ssh or nodes.local)
-        return node_shell(context.snapshot, key, reaching=nodes is not None, has_own=has_own) or True
+        return node_shell(context.snapshot, key, reaching=reaches(context.ui), own=_own_shell(context)) or True
     found = entrances(context.snapshot, key, reaching=reaches(context.ui), needs=needs)
     return found if isinstance(found, str) and not _may_come(context, key) else True
 

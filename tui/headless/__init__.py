@@ -27,6 +27,15 @@ def main(options: StartOptions) -> int:
         if options.version:
             sys.stdout.write(f"dnet-tui {cli.VERSION}\n")
             return 0
+        # These two need neither the configuration nor a cluster.
+        if options.command == "completion":
+            from tui.headless import completion
+
+            return completion.run(given)
+        if options.command == "man":
+            from tui.headless import man
+
+            return man.run()
     except cli.UsageError as problem:
         return cli.failed(options.command, options.words, f"dnet-tui: {problem}", 2)
     from tui.headless.program import run

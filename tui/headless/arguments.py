@@ -6,28 +6,26 @@ import re
 from dataclasses import dataclass
 
 from tui import cli
-from tui.cli import StartOptions, UsageError
+from tui.cli import Option, StartOptions, UsageError
 
-#: (option, short, value name or empty, help), as in ``tui.cli``.
-_Row = tuple[str, str, str, str]
-_TIMEOUT: _Row = ("--timeout", "", "SECONDS", "how long to wait for answers; 10 by default")
-_ONE_JSON: _Row = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
-_JSON: _Row = ("--json", "", "", "one JSON object per line; see docs/headless.md for the fields")
-_FILTER: _Row = (
+_TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for answers; 10 by default")
+_ONE_JSON: Option = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
+_JSON: Option = ("--json", "", "", "one JSON object per line; see docs/headless.md for the fields")
+_FILTER: Option = (
     "--filter",
     "-f",
     "EXPR",
     "only matching rows, written as for / on the screen: web, !web, node=worker-1, label=tier=web; can be "
     "repeated, all must match",
 )
-_WIDE: _Row = ("--wide", "-w", "", "all columns; rows are not truncated on a terminal")
-_NODE: _Row = (
+_WIDE: Option = ("--wide", "-w", "", "all columns; rows are not truncated on a terminal")
+_NODE: Option = (
     "--node",
     "",
     "NODE",
     "on this node: for containers, images, volumes and local networks; required where several have that name",
 )
-_ALLOW_HELPER: _Row = (
+_ALLOW_HELPER: Option = (
     "--allow-helper",
     "",
     "",
@@ -35,7 +33,7 @@ _ALLOW_HELPER: _Row = (
 )
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
 
-OPTIONS: dict[str, tuple[_Row, ...]] = {
+OPTIONS: dict[str, tuple[Option, ...]] = {
     "nodes": _LIST,
     "services": _LIST,
     "networks": _LIST,
@@ -92,6 +90,8 @@ OPTIONS: dict[str, tuple[_Row, ...]] = {
         _TIMEOUT,
     ),
     "config": (("--sample", "", "", "print a sample; unedited it changes nothing"),),
+    "completion": (("--line", "", "", "complete the command line on stdin; the scripts call this"),),
+    "man": (),
     "plan": (
         _NODE,
         ("--json", "", "", "the exact requests as JSON: a list of objects with method, path and body"),
@@ -109,7 +109,7 @@ OPTIONS: dict[str, tuple[_Row, ...]] = {
 
 _USAGE = {
     "exec": "[options] SERVICE|TASK|CONTAINER [-- COMMAND ...]\n       dnet-tui exec --nodes [options] -- COMMAND ...",
-    "events": "[options]",
+    "completion": "[options] bash|zsh|fish",
     "stats": "[options] SERVICE|TASK|CONTAINER ...",
     "flows": "[options] [SERVICE|TASK|CONTAINER|NODE]",
     "trace": "[options] FROM TO[:PORT[/udp]]",
@@ -157,6 +157,13 @@ _MORE = {
         "program for it. Without LOCAL the port has the same number here (80 becomes 8080), or a free one.\n"
         "Exit code: 130 ended by ctrl-c, 1 the port is not reached, 2 usage.\n"
     ),
+    "completion": (
+        "The .deb sets it up. Elsewhere, put one of these lines into the shell's start file:\n"
+        "  source <(dnet-tui completion bash)\n"
+        "  source <(dnet-tui completion zsh)\n"
+        "  dnet-tui completion fish | source\n"
+    ),
+    "man": "To read it: dnet-tui man | man -l -\n",
     "config": "Exit code: 0, 1 the configuration has errors, 2 usage.\n",
     "check": (
         "Puts what needs attention, as the Overview lists it, on one line for Nagios and its like:\n"
@@ -190,9 +197,9 @@ _MORE = {
     "events": "Without --since: the last hour, as far as the engines remember it; with --follow only new events.\n",
 }
 #: Sub-commands that take a docker command.
-_LINES = ("plan", "do")
+DOCKER_LINES = ("plan", "do")
 #: Commands whose words may stand between options.
-_MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward")
+_MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion")
 
 _SPAN = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")
 
@@ -234,6 +241,7 @@ class Arguments:
     yes: bool = False
     confirm: str = ""
     sample: bool = False
+    line: bool = False
     tools: bool = False
     """True to run in the network of the container only."""
     without_journal: bool = False
@@ -253,7 +261,7 @@ def parse(options: StartOptions) -> Arguments:
             break
         if word.startswith("-") and word != "-":
             _option(options, given, word, rest)
-        elif given.command in _LINES:
+        elif given.command in DOCKER_LINES:
             given.words = (word, *rest)
             break
         elif given.command in _MIXED:
@@ -276,7 +284,7 @@ def parse(options: StartOptions) -> Arguments:
 
 
 def _behind(given: Arguments, rest: list[str]) -> None:
-    if given.command in (*_LINES, *_MIXED):
+    if given.command in (*DOCKER_LINES, *_MIXED):
         given.words = (*given.words, *rest)
     elif given.command != "exec":
         if rest:
@@ -304,7 +312,7 @@ def _option(options: StartOptions, given: Arguments, word: str, rest: list[str])
     cli.take(options, word, rest, cli.SHARED)
 
 
-def _letters(given: Arguments, rows: tuple[_Row, ...], word: str, rest: list[str]) -> bool:
+def _letters(given: Arguments, rows: tuple[Option, ...], word: str, rest: list[str]) -> bool:
     """Reads ``-it``, ``-uroot``, ``-itu root``: combined switches, the last one with a value."""
     short = {row[1][1:]: row for row in rows if row[1]}
     if word[1] not in short:
@@ -321,7 +329,7 @@ def _letters(given: Arguments, rows: tuple[_Row, ...], word: str, rest: list[str
     return True
 
 
-def _set(given: Arguments, row: _Row, value: str | None, rest: list[str]) -> None:
+def _set(given: Arguments, row: Option, value: str | None, rest: list[str]) -> None:
     name, _, wanted, _ = row
     field = name.removeprefix("--").replace("-", "_")
     if not wanted:
@@ -346,7 +354,7 @@ def _set(given: Arguments, row: _Row, value: str | None, rest: list[str]) -> Non
 
 
 def _check(given: Arguments) -> None:
-    if given.command in _LINES and not given.words:
+    if given.command in DOCKER_LINES and not given.words:
         raise UsageError(
             f"{given.command} needs a docker command: dnet-tui {given.command} -- docker service scale web=3"
         )
@@ -407,14 +415,24 @@ def since(text: str, now: float) -> float:
         raise UsageError(f"--since takes 90s, 10m, 1h or a time like 2026-01-31T14:32:07Z, not {text}") from None
 
 
+def usage(command: str) -> str:
+    """The words behind a command's name; shell completion finds the kinds of its arguments in them."""
+    return _USAGE.get(command, "[options]")
+
+
+def notes(command: str) -> str:
+    """The text that follows a command's options in its help and in the manual page."""
+    codes = "" if command in ("exec", "config", "man", "doctor", *DOCKER_LINES, *_MIXED) else _CODES
+    return _MORE.get(command, "") + codes
+
+
 def help_text(command: str) -> str:
     """Text of ``dnet-tui COMMAND --help``."""
     about = dict(cli.COMMANDS)[command]
-    codes = "" if command in ("exec", "config", "doctor", *_LINES, *_MIXED) else _CODES
+    own = cli.option_rows(OPTIONS[command])
     return (
-        f"usage: dnet-tui {command} {_USAGE.get(command, '[options]')}\n\n"
+        f"usage: dnet-tui {command} {usage(command)}\n\n"
         f"{about[0].upper()}{about[1:]}.\n\n"
-        f"{cli.option_rows(OPTIONS[command])}\n\n"
-        f"global options:\n{cli.shared_rows()}\n\n"
-        f"{_MORE.get(command, '')}{codes}"
+        + (own and f"{own}\n\n")
+        + f"global options:\n{cli.shared_rows()}\n\n{notes(command)}"
     )

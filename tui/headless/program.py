@@ -14,7 +14,7 @@ import threading
 from collections.abc import AsyncIterator, Coroutine
 from pathlib import Path
 
-from backends import docker_config, folders
+from backends import docker_config, folders, own_container
 from backends.api import Interest
 from backends.cluster import EngineCluster
 from backends.contexts import resolve, written
@@ -55,6 +55,8 @@ _KINDS = {
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 #: Sub-commands that a read-only session refuses.
 _CHANGING = ("exec", "do", "forward")
+#: Sub-commands that read or write files of the user: guards and the journal, too.
+_WITH_FILES = (*_CHANGING, "plan", "cp", "compose", "capture", "config")
 
 
 def run(options: StartOptions, given: Arguments) -> int:
@@ -64,6 +66,8 @@ def run(options: StartOptions, given: Arguments) -> int:
     for problem in problems if given.command != "config" else ():
         if given.command not in _CHANGING or not config.misread.endswith(str(problem)):
             plain.say(str(problem))
+    if given.command in _WITH_FILES and (homeless := own_container.missing(own_container.Part.HOME)):
+        plain.say(homeless)
     caught: list[int] = []
     try:
         if given.command == "config":

@@ -38,13 +38,13 @@ def first_kinds(view: str) -> set[str]:
     return {"node", "service", "network"} | (_BESIDE.get(view, {view.removesuffix("s")}) & LISTINGS.keys())
 
 
-def first_answers(options: StartOptions) -> FirstAnswers | None:
-    """Asks the engine for what the start view is made of; ``None`` unless it is on a unix socket."""
+def first_answers(options: StartOptions, kinds: set[str] | None = None) -> FirstAnswers | None:
+    """Asks the engine for ``kinds``, by default those of the start view; ``None`` unless it is on a unix socket."""
     if options.demo or options.scene:
         return None
     try:
         spec = resolve(options.host or None, options.context or None, os.environ, Path(folders.home()))
     except BackendError:
         return None  # the session says why
-    listings = [LISTINGS[kind] for kind in sorted(first_kinds(options.view))]
+    listings = [LISTINGS[kind] for kind in sorted(kinds or first_kinds(options.view))]
     return (spec, prefetch(spec.path, [VERSION, INFO, SWARM, *listings])) if spec.scheme == "unix" else None

@@ -7,7 +7,7 @@ import os
 import socket
 from itertools import islice
 
-from backends import folders
+from backends import folders, own_container
 from backends.local_machine import elsewhere
 from backends.model import Snapshot
 
@@ -38,5 +38,7 @@ def paths(typed: str) -> tuple[tuple[str, str], ...]:
 
 
 def engine_here(endpoint: str, snapshot: Snapshot) -> bool:
-    """Tells whether the engine at an endpoint is known to be on this machine."""
+    """Tells whether the engine at an endpoint is known to see the files that we see."""
+    if own_container.inside():
+        return False
     return snapshot.engine is not None and not elsewhere(endpoint, snapshot.engine, socket.gethostname())

@@ -1,0 +1,47 @@
+"""The container that dnet-tui itself may run in, and which parts of the host it was given.
+
+The image's ``entrypoint.sh`` finds the parts, and names them in ``DNET_TUI_CONTAINER``. Outside the image that variable
+is not set, and nothing is missing.
+"""
+
+from __future__ import annotations
+
+import os
+from enum import Enum
+
+_VARIABLE = "DNET_TUI_CONTAINER"
+#: The image's nsenter, which keeps the user, with the namespaces of the host's first process.
+_ENTER = ("/usr/libexec/dnet-tui-nsenter", "--all", "--no-fork", "--target", "1")
+
+
+class Part(Enum):
+    """A part of the host: its name on screen, and the options of ``docker run`` that bring it."""
+
+    SOCKET = ("Docker socket", "-v /var/run/docker.sock:/var/run/docker.sock")
+    NETWORK = ("network", "--network host")
+    PROCESSES = ("processes", "--network host --pid host --privileged")
+    SSH = ("~/.ssh", '-v "$HOME:$HOME" -e HOME')
+    HOME = ("configuration, journal and files", '-v "$HOME:$HOME" -e HOME')
+
+
+def inside() -> bool:
+    """Tells whether dnet-tui runs in its image."""
+    return bool(os.environ.get(_VARIABLE))
+
+
+def missing(part: Part) -> str:
+    """Says that a part is missing and which options bring it, without a full stop; empty where it is there."""
+    if not inside() or part.name.lower() in os.environ[_VARIABLE].split():
+        return ""
+    what, options = part.value
+    return f"dnet-tui's container lacks the host's {what}: add {options} to docker run"
+
+
+def hint(part: Part) -> str:
+    """Returns ``missing`` as a sentence."""
+    return missing(part) and f"{missing(part)}."
+
+
+def host_command(line: str) -> list[str]:
+    """Returns the command that runs a line of ``sh`` on the host; it needs ``Part.PROCESSES``."""
+    return [*_ENTER, "env", "-u", _VARIABLE, "sh", "-c", f'cd "$HOME" 2>/dev/null; {line}']

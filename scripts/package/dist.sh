@@ -1,0 +1,109 @@
+#!/bin/bash
+# Builds all that is handed out into dist/: `dist.sh PYTHON`, a Python with pip and hatchling.
+set -euo pipefail
+umask 022
+tools=$1 here=scripts/package
+version=$("$tools" -c 'from tui.cli import VERSION; print(VERSION)')
+machine=$(uname -m)
+name=dnet-tui-$version-linux-$machine
+folder=$PWD/dist/$name
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
+
+# Python is compiled once for each state of its recipe.
+compile_python() {
+  cache=${DNET_BUILD_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/dnet-tui-build}/$machine-$(sha256sum $here/python.sh | cut -c1-12)
+  [ ! -d "$cache/python" ] || return 0
+  local sudo=
+  [ "$(id -u)" = 0 ] || sudo="sudo --preserve-env=DEBIAN_MIRROR,http_proxy"
+  if [ ! -x /usr/sbin/debootstrap ] || [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then
+    $sudo apt-get update -qq
+    $sudo apt-get install -y -qq --no-install-recommends debootstrap debian-archive-keyring >/dev/null
+  fi
+  mkdir -p "$cache"
+  echo "Compiling Python in a Debian 11 root, once; this takes about 15 minutes. The log is $cache/log" >&2
+  $sudo bash $here/python.sh "$cache" >"$cache/log" 2>&1 || { tail -n 20 "$cache/log" >&2; exit 1; }
+}
+
+make_program() {
+  local python=$folder/python/bin/dnet-tui library packages
+  mkdir -p "$folder/python/bin"
+  cp -r "$cache/python/lib" "$folder/python/"
+  cp "$cache/python/bin/python3" "$python" # its name is what ps and top show
+  library=$(echo "$folder"/python/lib/python3.*)
+  packages=$library/site-packages
+  # pip would take wheels for this machine's glibc.
+  local install=("$tools" -m pip --python "$python" install --quiet --disable-pip-version-check --root-user-action ignore
+    --no-deps --no-compile --only-binary :all: --platform "manylinux2014_$machine" --platform "manylinux_2_17_$machine"
+    --platform "manylinux_2_28_$machine" --upgrade --target "$packages")
+  "${install[@]}" --require-hashes -r requirements.txt
+  "$tools" $here/licenses.py "$packages" "$cache/python/licenses" >"$folder/licenses.txt"
+  (cd "$library" && rm -rf ../pkgconfig config-* ensurepip idlelib pydoc_data test tkinter turtle* venv _pyrepl site-packages/bin)
+  find "$library" \( -name __pycache__ -o -name '*.pyi' -o -name '*.h' \) -prune -exec rm -rf {} +
+  # Libraries keep their compiled form only. Our own sources stay: some are sent to the nodes.
+  local compile=("$cache/python/bin/python3" -IB -m compileall -q -j0 --invalidation-mode unchecked-hash -s "$library")
+  "${compile[@]}" -b "$library"
+  find "$library" -name '*.py' -delete
+  "$tools" -m zipfile -e dist/*.whl "$packages"
+  "${compile[@]}" "$packages"
+  glibc=$(find "$folder" \( -name '*.so*' -o -path "$python" \) -type f -exec grep -haoP 'GLIBC_\K2\.\d+' {} + | sort -uV | tail -n 1)
+  sed "s/@MACHINE@/$machine/g; s/@GLIBC@/$glibc/g" $here/launcher.sh >"$folder/dnet-tui"
+  chmod 755 "$folder/dnet-tui"
+}
+
+# Writes what the program prints: `printed PATH ARGUMENT...`.
+printed() { "$folder/dnet-tui" "${@:2}" | install -D -m 644 /dev/stdin "$folder/share/$1"; }
+
+make_share() {
+  local doc=$folder/share/doc/dnet-tui
+  printed man/man1/dnet-tui.1 man
+  printed bash-completion/completions/dnet-tui completion bash
+  printed zsh/vendor-completions/_dnet-tui completion zsh
+  printed fish/vendor_completions.d/dnet-tui.fish completion fish
+  printed doc/dnet-tui/examples/config.toml config --sample
+  cp -r LICENSE README.md CHANGELOG.md docs "$doc/"
+  mv "$folder/licenses.txt" "$doc/"
+  chmod -R u=rwX,go=rX "$folder"
+}
+
+make_deb() {
+  local root=dist/deb architecture
+  architecture=$(dpkg --print-architecture)
+  mkdir -p $root/DEBIAN $root/usr/bin $root/usr/lib/dnet-tui
+  cp -a "$folder/dnet-tui" "$folder/python" $root/usr/lib/dnet-tui/
+  cp -a "$folder/share" $root/usr/
+  ln -s ../lib/dnet-tui/dnet-tui $root/usr/bin/dnet-tui
+  gzip -9n $root/usr/share/man/man1/dnet-tui.1
+  # Slim systems drop all of /usr/share/doc but this file.
+  (cd $root/usr/share/doc/dnet-tui && cat LICENSE licenses.txt >copyright && rm LICENSE licenses.txt)
+  (cd $root && find usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
+  cat >$root/DEBIAN/control <<CONTROL
+Package: dnet-tui
+Version: $version
+Architecture: $architecture
+Maintainer: The dnet-tui authors <dnet-tui@localhost>
+Installed-Size: $(du -sk $root/usr | cut -f1)
+Depends: libc6 (>= $glibc), libgcc-s1 | libgcc1
+Suggests: openssh-client, docker-ce-cli | docker-cli | docker.io
+Section: admin
+Priority: optional
+Description: cockpit for Docker Swarm and Docker networks in a terminal
+ Shows a whole swarm live, changes it, opens a shell in any container on any
+ node, and finds out why A cannot reach B. It brings its own Python.
+CONTROL
+  # Older dpkg does not read zstd.
+  dpkg-deb --root-owner-group -Zxz --build $root "dist/dnet-tui_${version}_$architecture.deb" >/dev/null
+  rm -rf $root
+}
+
+command -v dpkg-deb >/dev/null || { echo "make dist needs Debian or Ubuntu." >&2; exit 1; }
+compile_python
+rm -rf dist
+"$tools" -m hatchling build --directory dist >/dev/null 2>&1 || "$tools" -m hatchling build --directory dist
+make_program
+make_share
+tar -C dist --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -9n >"dist/$name.tar.gz"
+make_deb
+# With the tarball, these make the image.
+cp $here/image/* dist/
+printf '%s\n' '*' '!*.sh' '!dnet-tui-*-linux-*.tar.gz' >dist/.dockerignore
+(cd dist && sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS && du -sh -- "$name" *.whl *.tar.gz *.deb)

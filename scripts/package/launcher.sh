@@ -1,0 +1,26 @@
+#!/bin/sh
+# Starts the self-contained dnet-tui, wherever it is unpacked; a link to this file works too.
+refuse() {
+  # Monitoring reads the first line of stdout, and takes 1 and 2 for answers.
+  case " $arguments " in
+  *" check "*) echo "UNKNOWN dnet-tui: $1"; exit 3 ;;
+  *" doctor "*) code=3 ;;
+  *) code=1 ;;
+  esac
+  printf 'dnet-tui: %s\n' "$1" >&2
+  exit $code
+}
+arguments=$* self=$0
+case $self in */*) ;; *) self=./$self ;; esac
+if [ -L "$self" ]; then self=$(readlink -f "$self"); fi
+python=${self%/*}/python/bin/dnet-tui
+
+# Whether it runs here is asked of the loader, which takes a millisecond; the cause is only looked for if it does not.
+if ! "$python" -V >/dev/null 2>&1; then
+  [ -e "$python" ] || refuse "the folder python beside $self is missing; unpack the whole tarball, and link to this file"
+  [ "$(uname -sm)" = "Linux @MACHINE@" ] || refuse "this build is for Linux @MACHINE@, not for $(uname -sm)"
+  [ -x "$python" ] || refuse "$python may not be executed; unpack it on a file system that is mounted without noexec"
+  found=$(getconf GNU_LIBC_VERSION 2>/dev/null) || found="none"
+  refuse "this build needs glibc @GLIBC@ or newer, and this system has ${found#glibc }; the container image runs anywhere"
+fi
+exec "$python" -I -B -m dnet_tui "$@"

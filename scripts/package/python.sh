@@ -1,0 +1,79 @@
+#!/bin/bash
+# Compiles the Python of the self-contained build: `python.sh FOLDER`, as root. FOLDER/root becomes a Debian 11, since a
+# program needs the glibc it was built with. FOLDER/python is the result; it needs no other library.
+set -euo pipefail
+mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
+keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+
+if [ "$1" != --inside ]; then
+  root=$1/root
+  rm -rf "$root"
+  mkdir -p "$root"
+  debootstrap --variant=minbase --keyring=$keyring \
+    --include=gcc,libc6-dev,make,dpkg-dev,pkg-config,libffi-dev,zlib1g-dev bullseye "$root" "$mirror"
+  # Python and OpenSSL come as sources of Debian 13: those of Debian 11 are too old, and get no fixes.
+  cp $keyring "$root/etc/apt/trusted.gpg.d/newer.gpg"
+  echo "deb-src $mirror trixie main" >"$root/etc/apt/sources.list"
+  cp "$0" "$root/python.sh"
+  chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin JOBS="$(nproc)" ${http_proxy:+"http_proxy=$http_proxy"} \
+    bash /python.sh --inside
+  rm -rf "$root/build"
+  mv "$root/python" "$1/python"
+  exit
+fi
+
+# Keeps the licence of a part: `license NAME VERSION FILE`.
+license() { install -D -m 644 "$3" "/python/licenses/$1-$2/LICENSE"; }
+version() { dpkg-parsechangelog -S Version; }
+# Fetches the newest source package that the mirror has; its list may be ahead of its files.
+fetch() {
+  for one in $(apt-cache showsrc --only-source "$1" | sed -n 's/^Version: //p' | sort -rV); do
+    apt-get source --download-only "$1=$one" && return
+  done
+  return 1
+}
+
+mkdir -p /build/lib
+cd /build
+apt-get update
+fetch openssl
+fetch python3.13
+dpkg-source -x openssl_*.dsc openssl
+
+cd openssl
+# The machine's openssl.cnf is written for another OpenSSL.
+./Configure --prefix=/build --libdir=lib --openssldir=/etc/ssl no-shared no-module no-autoload-config no-engine \
+  no-legacy no-apps no-docs no-tests no-quic no-comp
+make -j"$JOBS" build_libs
+make install_dev
+license openssl "$(version)" LICENSE.txt
+
+cd /build
+dpkg-source --skip-patches -x python3.13_*.dsc python
+cd python
+# Debian's *.patch files are fixes; its *.diff files tie Python to Debian's folders.
+grep '^[^#].*\.patch$' debian/patches/series | while read -r fix; do patch -p1 <"debian/patches/$fix"; done
+cp /usr/lib/*/libz.a /build/lib/
+cp /usr/lib/*/libffi_pic.a /build/lib/libffi.a
+# Five functions of libm and sem_clockwait are all that would need more than glibc 2.28, which RHEL 8 and Debian 10 have.
+oldest=$([ "$(uname -m)" = x86_64 ] && echo 2.2.5 || echo 2.17)
+{
+  echo '#ifndef __ASSEMBLER__'
+  for name in exp exp2 log log2 pow; do echo "__asm__(\".symver $name,$name@GLIBC_$oldest\");"; done
+  echo '#endif'
+} >/build/older.h
+export CFLAGS_NODIST='-include /build/older.h' ac_cv_func_sem_clockwait=no
+# All modules are inside the one program, and /build/lib holds static libraries only.
+MODULE_BUILDTYPE=static PKG_CONFIG_PATH=/build/lib/pkgconfig LDFLAGS=-L/build/lib LIBFFI_LIBS=-l:libffi.a \
+  ZLIB_LIBS=-l:libz.a ./configure --prefix=/python --enable-optimizations --with-openssl=/build \
+  --with-system-libmpdec=no --disable-test-modules --without-ensurepip --without-static-libpython
+# The training run only feeds the optimizer; some of its tests need modules that are left out.
+make -j"$JOBS" PROFILE_TASK='-m test --pgo --timeout=600 || true'
+make install
+strip /python/bin/python3.13
+cat LICENSE Doc/license.rst >/build/python.txt
+license python "$(version)" /build/python.txt
+for part in zlib1g libffi7; do
+  license $part "$(dpkg-query -W -f '${Version}' $part | cut -d: -f2)" /usr/share/doc/$part/copyright
+done
+/python/bin/python3 -c 'import ctypes, decimal, hashlib, ssl, zlib'

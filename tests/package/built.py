@@ -1,0 +1,43 @@
+"""The files of ``make dist``, minimal Debian roots, and the image that is made of both."""
+
+from __future__ import annotations
+
+import os
+import platform
+import subprocess
+from pathlib import Path
+
+from tests.lab.node import LabNode
+from tests.lab.spec import REPOSITORY
+from tui.cli import VERSION
+
+DIST = REPOSITORY / "dist"
+NAME = f"dnet-tui-{VERSION}-linux-{platform.machine()}"
+#: Read now: each test has a HOME of its own.
+_CACHE = Path(
+    os.environ.get("DNET_BUILD_CACHE")
+    or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "dnet-tui-build")
+)
+
+
+def debian(suite: str, *packages: str) -> Path:
+    """Returns a tar of a minimal Debian with some more packages; it is made once."""
+    archive = _CACHE / f"{'+'.join((suite, *packages))}.tar"
+    if not archive.exists():
+        root = archive.with_suffix(".root")
+        subprocess.run(["rm", "-rf", "--one-file-system", root], check=True)
+        root.mkdir(parents=True)
+        more = [f"--include={','.join(packages)}"] if packages else []
+        mirror = filter(None, [os.environ.get("DEBIAN_MIRROR")])
+        subprocess.run(["debootstrap", "--variant=minbase", *more, suite, root, *mirror], check=True)
+        subprocess.run(["tar", "-C", root, "--exclude=*.deb", "-cf", f"{archive}.part", "."], check=True)
+        subprocess.run(["rm", "-rf", "--one-file-system", root], check=True)
+        os.rename(f"{archive}.part", archive)
+    return archive
+
+
+def build_image(node: LabNode) -> None:
+    """Builds ``dnet-tui`` on a node, which has no registry: the base has the recipe's packages."""
+    base = debian("trixie", "ca-certificates", "docker-cli", "libcap2-bin", "nano", "openssh-client", "tzdata")
+    node.docker("import", str(base), "lab/debian:13")
+    node.docker("build", "--build-arg", "BASE=lab/debian:13", "-t", "dnet-tui", str(DIST), timeout=300)

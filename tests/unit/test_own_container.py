@@ -1,0 +1,88 @@
+"""In its image, dnet-tui never takes its own container for the host. ``tests/package`` tries the real image."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+
+import pytest
+
+from backends import own_container, swarm
+from backends.api import ExecRequest
+from backends.contexts import resolve
+from backends.engine.client import SdkEngine
+from backends.errors import Unreachable
+from backends.fake import FakeServer
+from backends.forwards import Forwards
+from backends.local_machine import Here
+from backends.model import Key, Kind
+from backends.own_container import Part
+from backends.routes import RouteBook
+from backends.swarm import SwarmCluster, open_swarm
+from backends.transport.local import explain
+from tui.actions.line.paths import engine_here
+
+
+@pytest.fixture
+async def cluster(monkeypatch: pytest.MonkeyPatch, tmp_path) -> AsyncIterator[SwarmCluster]:
+    """A swarm whose manager has our host name, as under ``docker run --hostname``."""
+    async with FakeServer("quiet") as server:
+        made = open_swarm(
+            resolve(f"unix://{server.socket_path}", None, {}, tmp_path), engine_for=SdkEngine, reach=False
+        )
+        await made.start()
+        async with asyncio.timeout(60):
+            while made.snapshot.engine is None or not made.snapshot.nodes:
+                await asyncio.sleep(0.01)
+        monkeypatch.setattr(swarm, "gethostname", lambda: made.snapshot.engine.name)
+        yield made
+        await made.aclose()
+
+
+def test_nothing_is_missing_outside_the_image() -> None:
+    assert {own_container.hint(part) for part in Part} == {""}
+
+
+@pytest.mark.parametrize("parts", ["nothing", "image socket network home ssh"])
+async def test_no_command_runs_in_the_container(cluster: SwarmCluster, monkeypatch, parts: str) -> None:
+    assert cluster.local
+    monkeypatch.setenv("DNET_TUI_CONTAINER", parts)
+    own = cluster.snapshot.node_id
+    for work in (cluster.run(own, "true"), cluster.shell(own, ExecRequest())):
+        with pytest.raises(Unreachable, match="add --network host --pid host --privileged to docker run"):
+            await work
+
+
+async def test_commands_run_on_the_host(cluster: SwarmCluster, monkeypatch) -> None:
+    monkeypatch.setenv("DNET_TUI_CONTAINER", "image network processes")
+    monkeypatch.setattr(own_container, "_ENTER", ("env", "ENTERED=yes"))
+    own, line = cluster.snapshot.node_id, 'echo "$ENTERED [$DNET_TUI_CONTAINER]"'
+    assert (await cluster.run(own, line)).stdout == b"yes []\n"
+    shell = await cluster.shell(own, ExecRequest(command=(line,)))
+    shown = b""
+    while data := await shell.read():
+        shown += data
+    await shell.close()
+    assert b"yes []" in shown
+    # The host has neither our Python nor our files.
+    assert Here().python == ""
+    assert not engine_here(cluster.engine.endpoint, cluster.snapshot)
+
+
+@pytest.mark.parametrize(("parts", "read"), [("image socket", False), ("image socket network", True)])
+async def test_routes_need_the_host_s_network(cluster: SwarmCluster, monkeypatch, parts: str, read: bool) -> None:
+    monkeypatch.setenv("DNET_TUI_CONTAINER", parts)
+    found = await RouteBook(cluster, host=swarm.gethostname).look()
+    assert bool(found.machines) == read
+    assert any("add --network host to docker run" in why for _, why in found.missing) != read
+
+
+async def test_no_port_is_forwarded_to_the_container_s_loopback(cluster: SwarmCluster, monkeypatch) -> None:
+    monkeypatch.setenv("DNET_TUI_CONTAINER", "image socket")
+    with pytest.raises(Unreachable, match="add --network host to docker run"):
+        await Forwards(cluster).add(Key(Kind.CONTAINER, "any"), "any", 80)
+
+
+def test_a_missing_socket_names_its_option(monkeypatch) -> None:
+    monkeypatch.setenv("DNET_TUI_CONTAINER", "image")
+    assert "-v /var/run/docker.sock:" in explain("/var/run/docker.sock", FileNotFoundError()).hint

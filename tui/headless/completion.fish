@@ -1,0 +1,12 @@
+# Completion of dnet-tui for fish:  dnet-tui completion fish | source
+function __dnet_tui
+    set -l program (string replace -r '^~/' $HOME/ -- (commandline -opc)[1])
+    set -l offers (commandline -cp | $program completion --line 2>/dev/null)
+    if string match -q ':paths*' -- $offers
+        # Fish completes paths behind a command that it does not know.
+        complete -C "__dnet_tui_paths "(commandline -ct)
+    else
+        string join \n -- $offers
+    end
+end
+complete -c dnet-tui -f -a '(__dnet_tui)'

@@ -1,0 +1,200 @@
+"""``dnet-tui completion``: completes command lines in bash, zsh and fish.
+
+The shells' scripts know no option. They hand the line to ``completion --line``, which answers from the option tables,
+and with names from an engine on a unix socket. No other engine is asked: SSH might have questions.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shlex
+import sys
+from collections.abc import Iterable, Iterator
+from importlib.resources import files
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from backends import folders
+from tui import cli
+from tui.cli import Option, StartOptions, UsageError
+from tui.frame import tabs
+from tui.headless import arguments
+from tui.headless.arguments import Arguments
+from tui.text.clean import clean
+
+if TYPE_CHECKING:
+    from backends.model import Snapshot
+
+SHELLS = ("bash", "zsh", "fish")
+#: A word and its description.
+_Offer = tuple[str, str]
+#: Asks the shell to complete a path.
+_PATHS: _Offer = (":paths", "")
+#: Words that need no quotes in any shell; no others are offered.
+_PLAIN = re.compile(r"[\w/.-][\w@+=:,/.-]*", re.ASCII)
+#: Seconds that the engine has to answer.
+_LIMIT = 1.0
+#: Characters up to which a line is completed.
+_LONGEST = 10_000
+#: Words of the usage lines that stand for several kinds of names.
+_MEANS = {"FROM": "SERVICE|CONTAINER|NODE", "TO": "SERVICE|CONTAINER|NODE"}
+
+
+def run(given: Arguments) -> int:
+    """Prints the script for a shell, or the offers for the line on stdin. Raises ``UsageError``."""
+    if given.line:
+        line = sys.stdin.buffer.read(_LONGEST + 1).decode(errors="replace").removesuffix("\n")
+        found = offers(line) if len(line) <= _LONGEST else []
+        sys.stdout.write("".join(f"{word}\t{clean(about)}\n" for word, about in found))
+    elif len(given.words) == 1 and given.words[0] in SHELLS:
+        sys.stdout.write(files("tui.headless").joinpath(f"completion.{given.words[0]}").read_text(encoding="utf-8"))
+    else:
+        raise UsageError("completion needs one shell: bash, zsh or fish")
+    return 0
+
+
+def offers(line: str) -> list[_Offer]:
+    """Completes the last word of a line, which begins with the program's name."""
+    try:
+        _, *words, last = shlex.split(f"{line}_")  # after a blank, the last word is empty
+    except ValueError:
+        return []
+    typed = last[:-1]
+    found = dict(_Line(words).offers(typed))
+    fitting = [(word, about) for word, about in found.items() if word.startswith(typed) and _PLAIN.fullmatch(word)]
+    return fitting or [_PATHS] * (_PATHS[0] in found)
+
+
+class _Line:
+    """The finished words of a command line."""
+
+    def __init__(self, words: list[str]) -> None:
+        self._options = StartOptions()
+        self._rows = cli.OPTIONS
+        self._arguments: list[str] = []
+        self._awaited: Option | None = None
+        self._ended = False
+        """True where no option of ours can follow."""
+        for word in words:
+            self._take(word)
+
+    def _take(self, word: str) -> None:
+        command = self._options.command
+        if self._awaited is not None:
+            self._set(self._awaited, word)
+            self._awaited = None
+        elif self._ended or not word.startswith("-"):
+            if not command and word in arguments.OPTIONS:
+                self._options.command = word
+                self._rows = (*arguments.OPTIONS[word], *(row for row in cli.OPTIONS if row[0] in cli.SHARED))
+            else:
+                self._arguments.append(word)
+                self._ended |= command in arguments.DOCKER_LINES or (command == "exec" and len(self._arguments) > 1)
+        elif word == "--":
+            self._ended = True
+        else:
+            name, equals, value = word.partition("=")
+            # Of ``-itu`` the last letter may take a value.
+            row = self._row(name) or (self._row(f"-{name[-1]}") if name[1:].isalpha() else None)
+            if row is not None and row[2] and not equals:
+                self._awaited = row
+            elif row is not None:
+                self._set(row, value)
+            else:
+                with contextlib.suppress(UsageError):
+                    cli.take(self._options, word, [])  # -HURL
+
+    def _row(self, name: str) -> Option | None:
+        return next((row for row in self._rows if name in row[:2]), None)
+
+    def _set(self, row: Option, value: str) -> None:
+        if row in cli.OPTIONS:
+            with contextlib.suppress(UsageError):
+                cli.take(self._options, row[0], [value])
+        self._ended |= row[0] == "--nodes"
+
+    def offers(self, typed: str) -> Iterable[_Offer]:
+        """Lists what may follow; not all of it begins with ``typed``."""
+        command = self._options.command
+        if self._awaited is not None:
+            return self._values(self._awaited)
+        if typed.startswith("-") and not self._ended:
+            name, equals, _ = typed.partition("=")
+            if not equals:
+                return ((row[0], row[3]) for row in self._rows if row[3])
+            row = self._row(name)
+            values = self._values(row) if row is not None else ()
+            return (one if one == _PATHS else (f"{name}={one[0]}", one[1]) for one in values)
+        if not command:
+            return () if self._arguments else cli.COMMANDS
+        if command in arguments.DOCKER_LINES:
+            return self._docker(typed)
+        if command == "cp":
+            names = self._names("SERVICE|CONTAINER") if typed else ()
+            return (*((f"{name}:", about) for name, about in names), _PATHS)
+        if command == "exec" and self._ended:
+            return ()
+        return self._names(self._wanted())
+
+    def _wanted(self) -> str:
+        """Finds the next argument in the command's usage line: ``SERVICE|TASK|CONTAINER``."""
+        usage = arguments.usage(self._options.command).partition("\n")[0].partition("[--")[0]
+        slots = [word.strip("[]").partition("[")[0] for word in usage.split()[1:]]
+        if slots[-1:] == ["..."]:
+            slots[-1:] = slots[-2:-1] * len(self._arguments)
+        return next(iter(slots[len(self._arguments) :]), "")
+
+    def _values(self, row: Option) -> Iterable[_Offer]:
+        match row[0]:
+            case "--view":
+                return ((name, "") for name in tabs.names())
+            case "--theme":
+                return ((name, "") for name in cli.THEMES)
+            case "--context":
+                from backends.contexts import list_contexts
+
+                return ((one.name, one.url) for one in list_contexts(os.environ, Path(folders.home())))
+        return self._names(row[2])
+
+    def _names(self, wanted: str) -> Iterator[_Offer]:
+        """Lists the values that a word of a usage line stands for."""
+        kinds = _MEANS.get(wanted, wanted).split("|")
+        yield from ((kind, "") for kind in kinds if kind.islower())
+        if wanted in ("PATH", "FILE"):
+            yield _PATHS
+        elif wanted == "CHECK":
+            from tui.headless.check import CHECKS
+
+            yield from ((name, "") for name in CHECKS if name not in self._arguments)
+        elif named := [kind for kind in kinds if kind in ("SERVICE", "CONTAINER", "NODE", "NETWORK", "STACK")]:
+            snapshot = self._snapshot("containers" if "CONTAINER" in named else "services")
+            for kind in named:
+                yield from ((one.name, kind.lower()) for one in getattr(snapshot, f"{kind.lower()}s").values())
+
+    def _docker(self, typed: str) -> Iterable[_Offer]:
+        """Completes a docker command as the ``:`` line does."""
+        from backends.change.candidates import CompletionContext
+        from backends.change.cli.flags import Source
+        from backends.change.completion import complete
+
+        if not self._arguments and "docker".startswith(typed):
+            return [("docker", "a docker command that changes something")]
+        text = f"{shlex.join(self._arguments)} {typed and shlex.quote(typed)}"
+        found = complete(text, len(text), CompletionContext(self._snapshot("containers", "tree", "images")))
+        if found.source is Source.FILE:
+            return [_PATHS]
+        return ((one.text, one.detail) for one in found.candidates if not one.makes)
+
+    def _snapshot(self, *views: str) -> Snapshot:
+        """Asks the engine for the objects of some views; empty where it is elsewhere or too slow."""
+        from backends.first_snapshot import first_snapshot
+        from backends.model import EMPTY, Kind
+        from tui.start.first_answers import first_answers, first_kinds
+
+        kinds = {kind for view in views for kind in first_kinds(view)}
+        asked = first_answers(self._options, kinds)
+        if asked is None or not asked[1].arrived(_LIMIT):
+            return EMPTY
+        return first_snapshot(asked[1], asked[0].url, map(Kind, kinds), certificate=False) or EMPTY

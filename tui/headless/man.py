@@ -1,0 +1,86 @@
+"""``dnet-tui man``: the manual page in roff, made from the option tables."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator
+
+from tui import cli
+from tui.cli import Option
+from tui.headless import arguments
+
+_ABOUT = (
+    "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "
+    "cannot reach B. Start it on a manager; other nodes need nothing but SSH. With a COMMAND it answers without the "
+    "screen, for scripts."
+)
+_ENVIRONMENT = (
+    ("DOCKER_HOST, DOCKER_CONTEXT, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "the engine, as for the docker CLI"),
+    ("DNET_TUI_CONFIG", "another configuration file"),
+    ("DNET_TUI_READONLY", "true refuses every change"),
+    ("XDG_CONFIG_HOME, XDG_STATE_HOME, XDG_CACHE_HOME", "other folders for the files below"),
+)
+_FILES = (
+    ("~/.config/dnet-tui/config.toml", "the configuration; dnet-tui config --sample prints every setting"),
+    ("~/.local/state/dnet-tui/", "the journal of changes, the history, drafts of forms and the log"),
+    ("~/.cache/dnet-tui/", "compiled modules, if the installer compiled none"),
+    ("~/.ssh/", "how other nodes are reached; host keys that you accept are added to known_hosts"),
+)
+_ESCAPES = str.maketrans({"\\": "\\e", "-": "\\-", "'": "\\(aq", "`": "\\(ga", "~": "\\(ti", "^": "\\(ha"})
+
+
+def run() -> int:
+    """Prints the page."""
+    sys.stdout.write("".join(f"{line}\n" for line in _page()))
+    return 0
+
+
+def _page() -> Iterator[str]:
+    yield f'.TH DNET-TUI 1 "" "dnet-tui {cli.VERSION}" "User Commands"'
+    yield from (".nh", ".ad l", ".SH NAME", f"dnet-tui \\- {cli.PURPOSE}")
+    yield from (".SH SYNOPSIS", ".B dnet\\-tui", "[options] [COMMAND ...]")
+    yield from (".SH DESCRIPTION", _text(_ABOUT))
+    yield from _paragraphs(cli.NOTES)
+    yield ".SH OPTIONS"
+    yield from _options(cli.OPTIONS)
+    shared = ", ".join(row[0] for row in cli.OPTIONS if row[0] in cli.SHARED and row[3])
+    yield from (".SH COMMANDS", _text(f"All take {shared}."))
+    for command, about in cli.COMMANDS:
+        yield f".SS {command}"
+        for usage in f"dnet-tui {command} {arguments.usage(command)}".splitlines():
+            yield from (f"\\fB{_text(usage.strip())}\\fR", ".br")
+        yield from _paragraphs(f"{about[0].upper()}{about[1:]}.")
+        yield from _options(arguments.OPTIONS[command])
+        yield from _paragraphs(arguments.notes(command))
+    yield ".SH ENVIRONMENT"
+    yield from _entries(_ENVIRONMENT)
+    yield ".SH FILES"
+    yield from _entries(_FILES)
+    yield from (".SH SEE ALSO", ".BR docker (1),", ".BR ssh_config (5)")
+    yield from _paragraphs("The docs folder is in /usr/share/doc/dnet-tui, or in share/doc/dnet-tui of the tarball.")
+
+
+def _options(rows: Iterable[Option]) -> Iterator[str]:
+    return _entries(
+        (f"{letter}{', ' * bool(letter)}{option} {value}".strip(), text) for option, letter, value, text in rows if text
+    )
+
+
+def _entries(entries: Iterable[tuple[str, str]]) -> Iterator[str]:
+    for term, text in entries:
+        yield from (".TP", f"\\fB{_text(term)}\\fR", _text(text))
+
+
+def _paragraphs(text: str) -> Iterator[str]:
+    """Lets a help text flow; a sentence that begins a line begins a paragraph, and an indented line stands alone."""
+    ended = True
+    for line in text.splitlines():
+        example = line.startswith(" ")
+        yield from [".PP"] * (ended or example)
+        yield _text(line)
+        ended = example or line.endswith(".")
+
+
+def _text(text: str) -> str:
+    """Escapes what roff would obey, or print as a character that no shell takes."""
+    return "\\&" * text.startswith(".") + text.translate(_ESCAPES)
