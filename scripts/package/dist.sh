@@ -20,7 +20,7 @@ compile_python() {
     $sudo apt-get install -y -qq --no-install-recommends debootstrap debian-archive-keyring >/dev/null
   fi
   mkdir -p "$cache"
-  echo "Compiling Python in a Debian 11 root, once; this takes about 15 minutes. The log is $cache/log" >&2
+  echo "Compiling Python in a Debian 11 root, once; this takes about 10 minutes. The log is $cache/log" >&2
   $sudo bash $here/python.sh "$cache" >"$cache/log" 2>&1 || { tail -n 20 "$cache/log" >&2; exit 1; }
 }
 

@@ -1,13 +1,13 @@
 #!/bin/bash
-# Compiles the Python of the self-contained build: `python.sh FOLDER`, as root. FOLDER/root becomes a Debian 11, since a
-# program needs the glibc it was built with. FOLDER/python is the result; it needs no other library.
+# Compiles the Python of the self-contained build: `python.sh FOLDER`, as root. It does so in a Debian 11 root, since a
+# program needs the glibc that it was built with. The result is FOLDER/python, which needs no other library.
 set -euo pipefail
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 
 if [ "$1" != --inside ]; then
   root=$1/root
-  rm -rf "$root"
+  rm -rf --one-file-system "$root"
   mkdir -p "$root"
   debootstrap --variant=minbase --keyring=$keyring \
     --include=gcc,libc6-dev,make,dpkg-dev,pkg-config,libffi-dev,zlib1g-dev bullseye "$root" "$mirror"
@@ -17,8 +17,9 @@ if [ "$1" != --inside ]; then
   cp "$0" "$root/python.sh"
   chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin JOBS="$(nproc)" ${http_proxy:+"http_proxy=$http_proxy"} \
     bash /python.sh --inside
-  rm -rf "$root/build"
+  chown -R --reference="$1" "$root/python"
   mv "$root/python" "$1/python"
+  rm -rf --one-file-system "$root"
   exit
 fi
 
@@ -42,7 +43,7 @@ dpkg-source -x openssl_*.dsc openssl
 
 cd openssl
 # The machine's openssl.cnf is written for another OpenSSL.
-./Configure --prefix=/build --libdir=lib --openssldir=/etc/ssl no-shared no-module no-autoload-config no-engine \
+./Configure --prefix=/build --libdir=lib --openssldir=/etc/ssl no-shared no-dso no-autoload-config no-engine \
   no-legacy no-apps no-docs no-tests no-quic no-comp
 make -j"$JOBS" build_libs
 make install_dev
@@ -67,8 +68,9 @@ export CFLAGS_NODIST='-include /build/older.h' ac_cv_func_sem_clockwait=no
 MODULE_BUILDTYPE=static PKG_CONFIG_PATH=/build/lib/pkgconfig LDFLAGS=-L/build/lib LIBFFI_LIBS=-l:libffi.a \
   ZLIB_LIBS=-l:libz.a ./configure --prefix=/python --enable-optimizations --with-openssl=/build \
   --with-system-libmpdec=no --disable-test-modules --without-ensurepip --without-static-libpython
-# The training run only feeds the optimizer; some of its tests need modules that are left out.
-make -j"$JOBS" PROFILE_TASK='-m test --pgo --timeout=600 || true'
+# A module whose library is not found would be left out silently.
+for module in _SSL _HASHLIB _CTYPES ZLIB; do grep "^MODULE_${module}_STATE=yes" Makefile; done
+make -j"$JOBS"
 make install
 strip /python/bin/python3.13
 cat LICENSE Doc/license.rst >/build/python.txt

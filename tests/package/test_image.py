@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 from collections.abc import Sequence
+from pathlib import Path
 
 import pytest
 
@@ -19,10 +20,19 @@ SOCKET = ("-v", "/var/run/docker.sock:/var/run/docker.sock")
 SCRIPT = "/home/ops/dnet-tui"
 
 
+def privileged() -> list[str]:
+    """``--privileged``; Docker 20.10 cannot give that on a machine that lacks a capability: there, the part we use."""
+    held = int(Path("/proc/self/status").read_text().split("CapBnd:")[1].split()[0], 16)
+    if held.bit_count() > int(Path("/proc/sys/kernel/cap_last_cap").read_text()):
+        return ["--privileged"]
+    return ["--cap-add=SYS_ADMIN", "--cap-add=SYS_PTRACE", "--cap-add=NET_ADMIN"]
+
+
 @pytest.fixture(scope="module", autouse=True)
 def _image(swarm: Lab) -> None:
     build_image(swarm.manager)
-    swarm.manager.run("sh", "-c", f"docker run --rm dnet-tui script >{SCRIPT} && chmod 755 {SCRIPT}")
+    script = swarm.manager.docker("run", "--rm", "dnet-tui", "script").replace("--privileged", " ".join(privileged()))
+    swarm.manager.run("sh", "-c", f"cat >{SCRIPT} && chmod 755 {SCRIPT}", stdin=script)
 
 
 def as_ops(lab: Lab, *words: str) -> list[str]:
@@ -77,12 +87,13 @@ def test_a_stack_is_deployed_from_the_user_s_folder(swarm: Lab) -> None:
         (SOCKET, "exec --nodes --node manager1 -- true", "--network host --pid host --privileged"),
         ((*SOCKET, "--network=host"), "exec --nodes --node manager1 -- true", "--pid host --privileged"),
         ((*SOCKET, "--network=host", "--pid=host"), "exec --nodes --node manager1 -- true", "--privileged"),
-        ((*SOCKET, "--network=host", "--privileged", "--init"), "exec --nodes --node manager1 -- true", "--pid host"),
+        ((*SOCKET, "--network=host", "PRIVILEGED", "--init"), "exec --nodes --node manager1 -- true", "--pid host"),
         ((*SOCKET, "--hostname=manager1"), "forward localbox 80", "--network host"),
         (SOCKET, "ps", '-v "$HOME:$HOME" -e HOME'),
     ],
 )
 def test_what_is_missing_is_named(swarm: Lab, options: tuple[str, ...], words: str, option: str) -> None:
-    done = said(swarm.manager.enter(["docker", "run", "--rm", *options, "dnet-tui", *words.split()]))
+    given = [word for one in options for word in (privileged() if one == "PRIVILEGED" else [one])]
+    done = said(swarm.manager.enter(["docker", "run", "--rm", *given, "dnet-tui", *words.split()]))
     assert done.returncode != 0
     assert option in done.stdout + done.stderr

@@ -22,6 +22,7 @@ pytestmark = pytest.mark.lab
 #: Makes the root the manager's system, in a mount namespace of its own.
 _AS_MANAGER = """
 set -e
+mount --bind "$0" "$0"
 for folder in proc sys dev run root/.ssh; do mkdir -p "$0/$folder"; mount --rbind "/$folder" "$0/$folder"; done
 cp /etc/hosts "$0/etc/hosts"
 exec chroot "$0" env -i HOME=/root TERM=xterm-256color LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin "$@"
