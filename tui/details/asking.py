@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from backends import own_container
 from backends.errors import HostKeyChanged, HostKeyRefused
 from backends.folders import short as short_path
 from backends.model import Node
@@ -127,6 +128,8 @@ def unknown_key_rows(question: Question, moment: Moment, cells: int) -> list[Lin
     sheet.text(
         (f"{sym('look')} ", "warn"), "First connection to this machine from here. Nothing was sent to it yet.", hang=2
     )
+    if lacking := own_container.hint(own_container.Part.SSH):
+        sheet.text((f"{sym('look')} ", "warn"), lacking, hang=2)
     sheet.gap()
     via = f"   through {question.via}" if question.via else ""
     sheet.fact("machine", question.wanted_by, (via, "muted"))

@@ -25,5 +25,5 @@ done
 [ -t 0 ] && [ -t 1 ] && set -- -t --detach-keys 'ctrl-^,ctrl-^,ctrl-^' -e TERM -e COLORTERM -e NO_COLOR "$@"
 
 # Without a log driver, what is on screen is not written to Docker's log. The container always runs on this machine.
-exec docker -H unix:///var/run/docker.sock run -i --rm --log-driver none --security-opt label=disable \
+exec docker -H unix:///var/run/docker.sock run -i --rm --name "dnet-tui-$$" --log-driver none --security-opt label=disable \
   -v /var/run/docker.sock:/var/run/docker.sock "$@"
