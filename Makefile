@@ -53,8 +53,7 @@ dist: $(DEV) ## build dist/: wheel, sdist, the self-contained tarball and the .d
 
 image: dist ## build the container image with Docker, and save it in dist/ for `docker load`
 	docker build -t dnet-tui $(ARGS) dist
-	docker save -o dist/dnet-tui-image-$$(uname -m).tar dnet-tui
-	gzip -f dist/dnet-tui-image-$$(uname -m).tar
+	cd dist && file=dnet-tui-image-$$(uname -m).tar && docker save dnet-tui >$$file && gzip $$file && sha256sum $$file.gz >>SHA256SUMS
 
 test-dist: dist ## try tarball, .deb and image on bare Debian roots and in the lab (root)
 	DNET_LAB=require $(BIN)/python -m pytest tests/package $(ARGS)

@@ -169,6 +169,7 @@ def _login(command: str) -> tuple[str, list[str]]:
     """Returns the program and the arguments that start the login shell, or run ``command`` in it."""
     if own_container.inside():
         find = 'SHELL=$(getent passwd "$(id -u)" | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/sh; export SHELL'
+        find += "; locale -a 2>/dev/null | grep -qi '^c.utf' || unset LANG"  # the image's is C.UTF-8
         words = own_container.host_command(f'{find}; exec "$SHELL" {shlex.join(["-c", command]) if command else "-l"}')
         return words[0], words
     shell = login_shell()

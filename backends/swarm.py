@@ -294,9 +294,9 @@ class SwarmCluster(EngineCluster):
             way = self._machines.first_login() if self.over_ssh else None
             if way is None:
                 name = node.name if node is not None else "This engine's machine"
+                if self.engine.endpoint.startswith("unix:") and (lacking := own_container.hint(Part.PROCESSES)):
+                    raise Unreachable(lacking)
                 why = self._elsewhere()
-                if why == own_container.missing(Part.PROCESSES):
-                    raise Unreachable(f"{why}.")
                 raise Unreachable(f"{name} is not this machine: {why}.", hint="-H ssh://HOST reaches it as a machine.")
             return way
         if node is None:

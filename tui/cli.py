@@ -238,13 +238,14 @@ def main(arguments: list[str] | None = None) -> int:
         except Exception as crash:
             return crashed(options, crash)
     if options.help:
-        sys.stdout.write(help_text())
-        return 0
+        return show(help_text())
     if options.version:
-        sys.stdout.write(f"dnet-tui {VERSION}\n")
-        return 0
+        return show(f"dnet-tui {VERSION}\n")
     if not (os.isatty(0) and os.isatty(1)):
+        from backends import own_container
+
         text = "dnet-tui: input and output must be a terminal; with ssh, ask for one: ssh -t HOST dnet-tui"
+        text += "; docker run needs -it" if own_container.inside() else ""
         return failed(meant, arguments, text, 2)
     if os.environ.get("TERM", "") in ("", "dumb"):
         sys.stderr.write("dnet-tui: TERM must name a terminal, such as xterm-256color\n")
@@ -286,6 +287,20 @@ def _run(options: StartOptions) -> int:
         return crashed(options, crash)
     finally:
         skeleton.restore()
+
+
+def show(text: str) -> int:
+    """Writes a whole answer, such as a help text; returns the exit code."""
+    try:
+        sys.stdout.write(text)
+        sys.stdout.flush()
+    except OSError as problem:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # else Python tries again at its exit
+        if isinstance(problem, BrokenPipeError):
+            return 141  # as of a program that SIGPIPE has ended
+        sys.stderr.write(f"dnet-tui: the output cannot be written: {problem.strerror}\n")
+        return 1
+    return 0
 
 
 def failed(command: str, words: list[str], text: str, code: int) -> int:

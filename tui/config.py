@@ -220,10 +220,9 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
         text = read_text(path)
         table = tomllib.loads(text)
     except (FileNotFoundError, NotADirectoryError):
-        if path.is_symlink():
-            problems.append(
-                SettingsProblem(folders.short(str(path)), "It is a link to a file that does not exist.", True)
-            )
+        if broken := next((one for one in (path, *path.parents) if one.is_symlink() and not one.exists()), None):
+            text = f"It is a link to a {'file' if broken == path else 'folder'} that does not exist."
+            problems.append(SettingsProblem(folders.short(str(broken)), text, True))
         elif environ.get("DNET_TUI_CONFIG"):
             problems.append(SettingsProblem("DNET_TUI_CONFIG", f"There is no file {path}.", True))
         elif path.parent.is_file():

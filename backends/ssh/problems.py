@@ -98,7 +98,9 @@ def _refused(target: Target, login: Login | None, original: str) -> AuthRefused:
     tried = ", ".join(dict.fromkeys(login.record.tried)) if login else ""
     offered = ", ".join(login.offered) if login else ""
     message = f"{target.host} refuses the login of {target.user}"
-    hints = [*filter(None, [own_container.hint(own_container.Part.SSH)]), *(login.record.withheld if login else ())]
+    if lacking := own_container.hint(own_container.Part.SSH):
+        return AuthRefused(f"{message}.", hint=lacking, original=original)
+    hints = list(login.record.withheld) if login else []
     locked = list(dict.fromkeys(login.record.locked)) if login else []
     for key in locked:
         hints.append(f"The passphrase of {key} was not given; ssh-add {key} unlocks it where an agent runs.")

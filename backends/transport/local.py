@@ -119,6 +119,9 @@ def _denied(path: str, original: str) -> PermissionRefused:
         f"{user} may not use {path}: it belongs to {owner}, group {group}, "
         f"with mode {stat.S_IMODE(status.st_mode):04o}."
     )
+    if own_container.inside():
+        hint = f"Omit --user from docker run, or add --group-add {status.st_gid}."
+        return PermissionRefused(message, hint=hint, original=original)
     if group in groups or not status.st_mode & stat.S_IWGRP or group == "root":
         return PermissionRefused(message, hint=f"{me} Run dnet-tui as {owner}, or ask who runs it.", original=original)
     if user in _members(status.st_gid):

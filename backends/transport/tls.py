@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import socket
 import ssl
 
@@ -122,6 +123,10 @@ class TcpTransport:
             self._clients.discard(task)
 
 
+#: The self-contained build's OpenSSL looks for the system's certificates where Debian has them.
+_RED_HAT_ROOTS = "/etc/pki/tls/certs/ca-bundle.crt"
+
+
 def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
     """Reads the TLS settings of an endpoint. Raises ``Unreachable`` for an unusable file."""
     try:
@@ -131,6 +136,8 @@ def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
             context.verify_mode = ssl.CERT_NONE
         else:
             context = ssl.create_default_context(cafile=material.ca)
+            if material.ca is None and os.path.exists(_RED_HAT_ROOTS):
+                context.load_verify_locations(_RED_HAT_ROOTS)
             # Python 3.13 requires extensions that certificates made by Docker's own guide lack.
             context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if material.cert is not None and material.key is not None:

@@ -2,19 +2,23 @@
 # Builds all that is handed out into dist/: `dist.sh PYTHON`, a Python with pip and hatchling.
 set -euo pipefail
 umask 022
-tools=$1 here=scripts/package
-version=$("$tools" -c 'from tui.cli import VERSION; print(VERSION)')
+builder=$1 here=scripts/package
+version=$("$builder" -c 'from tui.cli import VERSION; print(VERSION)')
 machine=$(uname -m)
 name=dnet-tui-$version-linux-$machine
 folder=$PWD/dist/$name
+# The oldest glibc that the manual promises.
+glibc=2.28
+# Python is compiled once for each state of its recipe.
+cache=${DNET_BUILD_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/dnet-tui-build}/$machine-$(sha256sum $here/python.sh | cut -c1-12)
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 
-# Python is compiled once for each state of its recipe.
+fail() { echo "make dist: $1" >&2; exit 1; }
+
 compile_python() {
-  cache=${DNET_BUILD_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/dnet-tui-build}/$machine-$(sha256sum $here/python.sh | cut -c1-12)
   [ ! -d "$cache/python" ] || return 0
   local sudo=
-  [ "$(id -u)" = 0 ] || sudo="sudo --preserve-env=DEBIAN_MIRROR,http_proxy"
+  [ "$(id -u)" = 0 ] || sudo="sudo --preserve-env=DEBIAN_MIRROR,DEBIAN_11_MIRROR,DEBIAN_SECURITY_MIRROR,http_proxy"
   if [ ! -x /usr/sbin/debootstrap ] || [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then
     $sudo apt-get update -qq
     $sudo apt-get install -y -qq --no-install-recommends debootstrap debian-archive-keyring >/dev/null
@@ -25,27 +29,26 @@ compile_python() {
 }
 
 make_program() {
-  local python=$folder/python/bin/dnet-tui library packages
+  local python=$folder/python/bin/dnet-tui library packages needed
   mkdir -p "$folder/python/bin"
   cp -r "$cache/python/lib" "$folder/python/"
   cp "$cache/python/bin/python3" "$python" # its name is what ps and top show
   library=$(echo "$folder"/python/lib/python3.*)
   packages=$library/site-packages
-  # pip would take wheels for this machine's glibc.
-  local install=("$tools" -m pip --python "$python" install --quiet --disable-pip-version-check --root-user-action ignore
-    --no-deps --no-compile --only-binary :all: --platform "manylinux2014_$machine" --platform "manylinux_2_17_$machine"
-    --platform "manylinux_2_28_$machine" --upgrade --target "$packages")
-  "${install[@]}" --require-hashes -r requirements.txt
-  "$tools" $here/licenses.py "$packages" "$cache/python/licenses" >"$folder/licenses.txt"
-  (cd "$library" && rm -rf ../pkgconfig config-* ensurepip idlelib pydoc_data test tkinter turtle* venv _pyrepl site-packages/bin)
+  "$builder" -m pip install --quiet --disable-pip-version-check --root-user-action ignore --require-hashes --no-deps \
+    --no-compile --only-binary :all: --python-version "${library##*python}" --platform "manylinux2014_$machine" \
+    --platform "manylinux_${glibc/./_}_$machine" --upgrade --target "$packages" -r requirements.txt
+  "$builder" $here/licenses.py "$packages" "$cache/python/licenses" >"$folder/licenses.txt"
+  (cd "$library" && rm -rf ../pkgconfig config-* ensurepip idlelib pydoc_data test tkinter turtle* venv site-packages/bin)
   find "$library" \( -name __pycache__ -o -name '*.pyi' -o -name '*.h' \) -prune -exec rm -rf {} +
   # Libraries keep their compiled form only. Our own sources stay: some are sent to the nodes.
   local compile=("$cache/python/bin/python3" -IB -m compileall -q -j0 --invalidation-mode unchecked-hash -s "$library")
   "${compile[@]}" -b "$library"
   find "$library" -name '*.py' -delete
-  "$tools" -m zipfile -e dist/*.whl "$packages"
+  "$builder" -m zipfile -e dist/*.whl "$packages"
   "${compile[@]}" "$packages"
-  glibc=$(find "$folder" \( -name '*.so*' -o -path "$python" \) -type f -exec grep -haoP 'GLIBC_\K2\.\d+' {} + | sort -uV | tail -n 1)
+  needed=$(find "$folder" \( -name '*.so*' -o -path "$python" \) -type f -exec grep -haoP 'GLIBC_\K2\.\d+' {} + | sort -uV | tail -n 1)
+  printf '%s\n' "$needed" $glibc | sort -CV || fail "a part of the build needs glibc $needed, which is newer than $glibc."
   sed "s/@MACHINE@/$machine/g; s/@GLIBC@/$glibc/g" $here/launcher.sh >"$folder/dnet-tui"
   chmod 755 "$folder/dnet-tui"
 }
@@ -95,10 +98,14 @@ CONTROL
   rm -rf $root
 }
 
-command -v dpkg-deb >/dev/null || { echo "make dist needs Debian or Ubuntu." >&2; exit 1; }
+command -v dpkg-deb >/dev/null || fail "it needs Debian or Ubuntu."
+case $machine-$(dpkg --print-architecture) in
+x86_64-amd64 | aarch64-arm64) ;;
+*) fail "it needs a 64-bit system on x86_64 or aarch64." ;;
+esac
 compile_python
 rm -rf dist
-"$tools" -m hatchling build --directory dist >/dev/null 2>&1 || "$tools" -m hatchling build --directory dist
+"$builder" -m hatchling build --directory dist >/dev/null 2>&1 || "$builder" -m hatchling build --directory dist
 make_program
 make_share
 tar -C dist --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -9n >"dist/$name.tar.gz"

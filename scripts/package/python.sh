@@ -2,6 +2,8 @@
 # Compiles the Python of the self-contained build: `python.sh FOLDER`, as root. It does so in a Debian 11 root, since a
 # program needs the glibc that it was built with. The result is FOLDER/python, which needs no other library.
 set -euo pipefail
+# Python and OpenSSL come as sources of Debian 13: those of Debian 11 are too old, and get no fixes.
+suite=trixie python=python3.13
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 
@@ -9,17 +11,17 @@ if [ "$1" != --inside ]; then
   root=$1/root
   rm -rf --one-file-system "$root"
   mkdir -p "$root"
+  trap 'rm -rf --one-file-system "$root"' EXIT
   debootstrap --variant=minbase --keyring=$keyring \
-    --include=gcc,libc6-dev,make,dpkg-dev,pkg-config,libffi-dev,zlib1g-dev bullseye "$root" "$mirror"
-  # Python and OpenSSL come as sources of Debian 13: those of Debian 11 are too old, and get no fixes.
+    --include=gcc,libc6-dev,make,dpkg-dev,pkg-config,libffi-dev,zlib1g-dev bullseye "$root" "${DEBIAN_11_MIRROR:-$mirror}"
   cp $keyring "$root/etc/apt/trusted.gpg.d/newer.gpg"
-  echo "deb-src $mirror trixie main" >"$root/etc/apt/sources.list"
+  printf 'deb-src %s main\n' "$mirror $suite" "${DEBIAN_SECURITY_MIRROR:-http://deb.debian.org/debian-security} $suite-security" \
+    >"$root/etc/apt/sources.list"
   cp "$0" "$root/python.sh"
   chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin JOBS="$(nproc)" ${http_proxy:+"http_proxy=$http_proxy"} \
     bash /python.sh --inside
   chown -R --reference="$1" "$root/python"
   mv "$root/python" "$1/python"
-  rm -rf --one-file-system "$root"
   exit
 fi
 
@@ -28,8 +30,9 @@ license() { install -D -m 644 "$3" "/python/licenses/$1-$2/LICENSE"; }
 version() { dpkg-parsechangelog -S Version; }
 # Fetches the newest source package that the mirror has; its list may be ahead of its files.
 fetch() {
-  for one in $(apt-cache showsrc --only-source "$1" | sed -n 's/^Version: //p' | sort -rV); do
+  for one in $(apt-cache showsrc --only-source "$1" | sed -n 's/^Version: //p' | sort -urV); do
     apt-get source --download-only "$1=$one" && return
+    rm -f "$1"_*
   done
   return 1
 }
@@ -38,7 +41,7 @@ mkdir -p /build/lib
 cd /build
 apt-get update
 fetch openssl
-fetch python3.13
+fetch $python
 dpkg-source -x openssl_*.dsc openssl
 
 cd openssl
@@ -50,10 +53,10 @@ make install_dev
 license openssl "$(version)" LICENSE.txt
 
 cd /build
-dpkg-source --skip-patches -x python3.13_*.dsc python
+dpkg-source --skip-patches -x "$python"_*.dsc python
 cd python
 # Debian's *.patch files are fixes; its *.diff files tie Python to Debian's folders.
-grep '^[^#].*\.patch$' debian/patches/series | while read -r fix; do patch -p1 <"debian/patches/$fix"; done
+sed -n '/^[^#].*\.patch$/p' debian/patches/series | while read -r fix; do patch -p1 <"debian/patches/$fix"; done
 cp /usr/lib/*/libz.a /build/lib/
 cp /usr/lib/*/libffi_pic.a /build/lib/libffi.a
 # Five functions of libm and sem_clockwait are all that would need more than glibc 2.28, which RHEL 8 and Debian 10 have.
@@ -72,7 +75,7 @@ MODULE_BUILDTYPE=static PKG_CONFIG_PATH=/build/lib/pkgconfig LDFLAGS=-L/build/li
 for module in _SSL _HASHLIB _CTYPES ZLIB; do grep "^MODULE_${module}_STATE=yes" Makefile; done
 make -j"$JOBS"
 make install
-strip /python/bin/python3.13
+strip /python/bin/$python
 cat LICENSE Doc/license.rst >/build/python.txt
 license python "$(version)" /build/python.txt
 for part in zlib1g libffi7; do

@@ -38,6 +38,7 @@ def debian(suite: str, *packages: str) -> Path:
 
 def build_image(node: LabNode) -> None:
     """Builds ``dnet-tui`` on a node, which has no registry: the base has the recipe's packages."""
-    base = debian("trixie", "ca-certificates", "docker-cli", "libcap2-bin", "nano", "openssh-client", "tzdata")
+    packages = (DIST / "Dockerfile").read_text().split('packages="')[1].partition('"')[0]
+    base = debian("trixie", *packages.split())
     node.docker("import", str(base), "lab/debian:13")
     node.docker("build", "--build-arg", "BASE=lab/debian:13", "-t", "dnet-tui", str(DIST), timeout=300)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import subprocess
 from collections.abc import Sequence
-from pathlib import Path
 
 import pytest
 
+from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.package.built import build_image
@@ -18,20 +18,14 @@ from tests.walk.tmux import Tmux
 pytestmark = pytest.mark.lab
 SOCKET = ("-v", "/var/run/docker.sock:/var/run/docker.sock")
 SCRIPT = "/home/ops/dnet-tui"
-
-
-def privileged() -> list[str]:
-    """``--privileged``; Docker 20.10 cannot give that on a machine that lacks a capability: there, the part we use."""
-    held = int(Path("/proc/self/status").read_text().split("CapBnd:")[1].split()[0], 16)
-    if held.bit_count() > int(Path("/proc/sys/kernel/cap_last_cap").read_text()):
-        return ["--privileged"]
-    return ["--cap-add=SYS_ADMIN", "--cap-add=SYS_PTRACE", "--cap-add=NET_ADMIN"]
+#: The part of --privileged that is needed; Docker 20.10 cannot give all on a machine that lacks a capability.
+RIGHTS = ("--cap-add=SYS_ADMIN", "--cap-add=SYS_PTRACE", "--security-opt=apparmor=unconfined")
 
 
 @pytest.fixture(scope="module", autouse=True)
 def _image(swarm: Lab) -> None:
     build_image(swarm.manager)
-    script = swarm.manager.docker("run", "--rm", "dnet-tui", "script").replace("--privileged", " ".join(privileged()))
+    script = swarm.manager.docker("run", "--rm", "dnet-tui", "script")
     swarm.manager.run("sh", "-c", f"cat >{SCRIPT} && chmod 755 {SCRIPT}", stdin=script)
 
 
@@ -70,6 +64,38 @@ def test_this_machine_is_the_host(swarm: Lab) -> None:
         app.wait(wanted.splitlines()[1])
 
 
+def test_guards_outside_the_home_folder_hold(swarm: Lab) -> None:
+    swarm.manager.run("sh", "-c", "mkdir -p /etc/ours/dnet-tui; echo 'readonly = true' >/etc/ours/dnet-tui/config.toml")
+    swarm.manager.run("sh", "-c", "mkdir -p /home/ops/linked; ln -sfn /etc/ours/dnet-tui /home/ops/linked/dnet-tui")
+    for variable in (
+        "XDG_CONFIG_HOME=/home/ops/linked",
+        "XDG_CONFIG_HOME=/etc/ours",
+        "DNET_TUI_CONFIG=/etc/ours/dnet-tui/config.toml",
+        "DNET_TUI_READONLY=1",
+    ):
+        done = said(as_ops(swarm, "env", variable, SCRIPT, "do", "--yes", "--", "docker", "service", "scale", "web=3"))
+        assert done.returncode == 1
+        assert "read-only" in done.stderr.lower()
+
+
+def test_the_script_behaves_like_the_program(swarm: Lab) -> None:
+    def shell(line: str) -> subprocess.CompletedProcess[str]:
+        return said(as_ops(swarm, "sh", "-c", line))
+
+    # Input is read only by commands that take it.
+    assert shell(f"echo mine | ({SCRIPT} services >/dev/null; cat)").stdout == "mine\n"
+    assert shell(f"echo yours | {SCRIPT} exec -i localbox -- cat").stdout == "yours\n"
+    # A file is on the host, or is not written: even root's.
+    assert shell(f"{SCRIPT} cp localbox:/etc/hostname /tmp/dist-$$ && rm /tmp/dist-$$").returncode == 0
+    assert said(swarm.manager.enter([SCRIPT, "cp", "localbox:/etc/hostname", "/srv/lost"])).returncode == 1
+    # Its container ends with it.
+    assert (
+        shell(f"{SCRIPT} exec localbox -- timeout 100 sh -c 'while echo y; do sleep 0.1; done' | head -1").stdout
+        == "y\n"
+    )
+    wait_for(lambda: not swarm.manager.docker("ps", "-qf", "ancestor=dnet-tui"), "the end of the container", 60)
+
+
 def test_a_stack_is_deployed_from_the_user_s_folder(swarm: Lab) -> None:
     swarm.manager.run("sh", "-c", "cat >/home/ops/s.yml", stdin=f'version: "3.8"\nservices:\n  a:\n    image: {BOX}\n')
     deploy = ["docker", "stack", "deploy", "--resolve-image=never", "-c", "s.yml", "boxed"]
@@ -87,13 +113,14 @@ def test_a_stack_is_deployed_from_the_user_s_folder(swarm: Lab) -> None:
         (SOCKET, "exec --nodes --node manager1 -- true", "--network host --pid host --privileged"),
         ((*SOCKET, "--network=host"), "exec --nodes --node manager1 -- true", "--pid host --privileged"),
         ((*SOCKET, "--network=host", "--pid=host"), "exec --nodes --node manager1 -- true", "--privileged"),
-        ((*SOCKET, "--network=host", "PRIVILEGED", "--init"), "exec --nodes --node manager1 -- true", "--pid host"),
+        ((*SOCKET, "--network=host", *RIGHTS, "--init"), "exec --nodes --node manager1 -- true", "--pid host"),
         ((*SOCKET, "--hostname=manager1"), "forward localbox 80", "--network host"),
+        ((*SOCKET, "--user=6000", "--read-only"), "services", "--group-add"),
+        (SOCKET, "", "docker run needs -it"),
         (SOCKET, "ps", '-v "$HOME:$HOME" -e HOME'),
     ],
 )
 def test_what_is_missing_is_named(swarm: Lab, options: tuple[str, ...], words: str, option: str) -> None:
-    given = [word for one in options for word in (privileged() if one == "PRIVILEGED" else [one])]
-    done = said(swarm.manager.enter(["docker", "run", "--rm", *given, "dnet-tui", *words.split()]))
+    done = said(swarm.manager.enter(["docker", "run", "--rm", *options, "dnet-tui", *words.split()]))
     assert done.returncode != 0
     assert option in done.stdout + done.stderr

@@ -71,3 +71,13 @@ async def test_the_screen_changes_nothing_either(tmp_path: Path) -> None:
         with pytest.raises(ReadOnly, match=r"Changes are refused because of .*config.toml, line 3: "):
             changer.refuse()
         await session.cluster.aclose()
+
+
+@pytest.mark.parametrize("link", ["config", "config/dnet-tui", "config/dnet-tui/config.toml"])
+def test_a_link_that_leads_nowhere_closes_the_guards(tmp_path: Path, link: str) -> None:
+    # GIVEN a configuration on a disk that is not mounted
+    (tmp_path / link).parent.mkdir(parents=True, exist_ok=True)
+    (tmp_path / link).symlink_to(tmp_path / "gone")
+    config, (problem,) = load(tmp_path / "config/dnet-tui/config.toml", {})
+    assert config.refuses(False)
+    assert f"{link}: It is a link" in str(problem)

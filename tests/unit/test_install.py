@@ -103,6 +103,7 @@ def test_help_names_the_configuration_file(installed: Path) -> None:
         ("vax", 0o755, "this build is for Linux vax"),
         ("", 0o644, "noexec"),
         ("", 0o755, "needs glibc 9.9 or newer"),
+        ("", 0o755, "does not start here: forbidden by policy"),
     ],
 )
 def test_the_launcher_says_why_it_cannot_start(tmp_path: Path, machine: str, mode: int | None, said: str) -> None:
@@ -110,7 +111,8 @@ def test_the_launcher_says_why_it_cannot_start(tmp_path: Path, machine: str, mod
     (tmp_path / "start").write_text(text.replace("@MACHINE@", machine or platform.machine()).replace("@GLIBC@", "9.9"))
     if mode is not None:
         (tmp_path / "python/bin").mkdir(parents=True)
-        (tmp_path / "python/bin/dnet-tui").write_text("#!/bin/sh\nexit 1\n")
+        loader = "version GLIBC_9.9 not found" if "glibc" in said else "forbidden by policy"
+        (tmp_path / "python/bin/dnet-tui").write_text(f"#!/bin/sh\necho {loader} >&2; exit 1\n")
         (tmp_path / "python/bin/dnet-tui").chmod(mode)
     done, checked = (
         subprocess.run(["sh", tmp_path / "start", word], capture_output=True, text=True) for word in ("ps", "check")
@@ -118,3 +120,20 @@ def test_the_launcher_says_why_it_cannot_start(tmp_path: Path, machine: str, mod
     assert (done.returncode, done.stderr.count("\n")) == (1, 1)
     assert said in done.stderr
     assert (checked.returncode, checked.stdout) == (3, f"UNKNOWN {done.stderr}")
+
+
+@pytest.mark.parametrize("words", ["man", "completion bash", "--help", "ps --help", "--version"])
+def test_text_that_cannot_be_written_is_no_crash(words: str) -> None:
+    command = [sys.executable, "-m", "dnet_tui", *words.split()]
+    reading, closed = os.pipe()
+    os.close(reading)
+    done = subprocess.run(command, stdout=closed, stderr=subprocess.PIPE)
+    os.close(closed)
+    assert (done.returncode, done.stderr) == (141, b"")
+    if os.path.exists("/dev/full"):
+        with open("/dev/full", "w") as full:
+            done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)
+        assert (done.returncode, done.stderr) == (
+            1,
+            "dnet-tui: the output cannot be written: No space left on device\n",
+        )

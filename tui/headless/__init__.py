@@ -1,13 +1,12 @@
 """dnet-tui without the screen, for scripts: lists (``ps``, ``services``, ``images``…), ``exec``, ``events``,
-``plan``, ``do``, ``config``. The same engines, state and words as the user interface; neither Textual nor
-Rich's printing is read.
+``plan``, ``do`` and the rest of ``tui.cli.COMMANDS``. The same engines, state and words as the user interface; neither
+Textual nor Rich's printing is read.
 
 Exit codes are part of what scripts rely on: see ``docs/headless.md``.
 """
 
 from __future__ import annotations
 
-import sys
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -22,11 +21,9 @@ def main(options: StartOptions) -> int:
     try:
         given = arguments.parse(options)
         if options.help:
-            sys.stdout.write(arguments.help_text(options.command))
-            return 0
+            return cli.show(arguments.help_text(options.command))
         if options.version:
-            sys.stdout.write(f"dnet-tui {cli.VERSION}\n")
-            return 0
+            return cli.show(f"dnet-tui {cli.VERSION}\n")
         # These two need neither the configuration nor a cluster.
         if options.command == "completion":
             from tui.headless import completion
@@ -35,7 +32,7 @@ def main(options: StartOptions) -> int:
         if options.command == "man":
             from tui.headless import man
 
-            return man.run()
+            return cli.show(man.page())
     except cli.UsageError as problem:
         return cli.failed(options.command, options.words, f"dnet-tui: {problem}", 2)
     from tui.headless.program import run

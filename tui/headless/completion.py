@@ -34,6 +34,8 @@ _Offer = tuple[str, str]
 _PATHS: _Offer = (":paths", "")
 #: Words that need no quotes in any shell; no others are offered.
 _PLAIN = re.compile(r"[\w/.-][\w@+=:,/.-]*", re.ASCII)
+_REDIRECTION = re.compile(r"\s[\d&]?[<>]{1,3}&?\s*[^\s<>]*")
+_REDIRECTING = re.compile(rf"{_REDIRECTION.pattern}$")
 #: Seconds that the engine has to answer.
 _LIMIT = 1.0
 #: Characters up to which a line is completed.
@@ -47,19 +49,22 @@ def run(given: Arguments) -> int:
     if given.line:
         line = sys.stdin.buffer.read(_LONGEST + 1).decode(errors="replace").removesuffix("\n")
         found = offers(line) if len(line) <= _LONGEST else []
-        sys.stdout.write("".join(f"{word}\t{clean(about)}\n" for word, about in found))
-    elif len(given.words) == 1 and given.words[0] in SHELLS:
-        sys.stdout.write(files("tui.headless").joinpath(f"completion.{given.words[0]}").read_text(encoding="utf-8"))
-    else:
+        return cli.show("".join(f"{word}\t{clean(about)}\n" for word, about in found))
+    if len(given.words) != 1 or given.words[0] not in SHELLS:
         raise UsageError("completion needs one shell: bash, zsh or fish")
-    return 0
+    return cli.show(files("tui.headless").joinpath(f"completion.{given.words[0]}").read_text(encoding="utf-8"))
 
 
 def offers(line: str) -> list[_Offer]:
     """Completes the last word of a line, which begins with the program's name."""
-    try:
-        _, *words, last = shlex.split(f"{line}_")  # after a blank, the last word is empty
-    except ValueError:
+    if _REDIRECTING.search(line):
+        return [_PATHS]
+    for closing in ("", "'", '"'):
+        with contextlib.suppress(ValueError):
+            # After a blank, the last word is empty.
+            _, *words, last = shlex.split(f"{_REDIRECTION.sub('', line)}_{closing}")
+            break
+    else:
         return []
     typed = last[:-1]
     found = dict(_Line(words).offers(typed))
@@ -113,7 +118,8 @@ class _Line:
         if row in cli.OPTIONS:
             with contextlib.suppress(UsageError):
                 cli.take(self._options, row[0], [value])
-        self._ended |= row[0] == "--nodes"
+        if row[0] == "--nodes":
+            self._arguments.append(row[0])  # it stands in the place of exec's target
 
     def offers(self, typed: str) -> Iterable[_Offer]:
         """Lists what may follow; not all of it begins with ``typed``."""
@@ -159,9 +165,10 @@ class _Line:
         return self._names(row[2])
 
     def _names(self, wanted: str) -> Iterator[_Offer]:
-        """Lists the values that a word of a usage line stands for."""
+        """Lists the values that a word of a usage line, or the value name of an option, stands for: ``a|b`` these
+        two."""
         kinds = _MEANS.get(wanted, wanted).split("|")
-        yield from ((kind, "") for kind in kinds if kind.islower())
+        yield from ((kind, "") for kind in kinds if kind.islower() and len(kinds) > 1)
         if wanted in ("PATH", "FILE"):
             yield _PATHS
         elif wanted == "CHECK":
@@ -169,9 +176,12 @@ class _Line:
 
             yield from ((name, "") for name in CHECKS if name not in self._arguments)
         elif named := [kind for kind in kinds if kind in ("SERVICE", "CONTAINER", "NODE", "NETWORK", "STACK")]:
+            from tui.details.container import container_name
+
             snapshot = self._snapshot("containers" if "CONTAINER" in named else "services")
             for kind in named:
-                yield from ((one.name, kind.lower()) for one in getattr(snapshot, f"{kind.lower()}s").values())
+                for one in getattr(snapshot, f"{kind.lower()}s").values():
+                    yield container_name(one, snapshot) if kind == "CONTAINER" else one.name, kind.lower()
 
     def _docker(self, typed: str) -> Iterable[_Offer]:
         """Completes a docker command as the ``:`` line does."""

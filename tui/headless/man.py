@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterable, Iterator
 
 from tui import cli
@@ -29,13 +28,12 @@ _FILES = (
 _ESCAPES = str.maketrans({"\\": "\\e", "-": "\\-", "'": "\\(aq", "`": "\\(ga", "~": "\\(ti", "^": "\\(ha"})
 
 
-def run() -> int:
-    """Prints the page."""
-    sys.stdout.write("".join(f"{line}\n" for line in _page()))
-    return 0
+def page() -> str:
+    """Returns the page."""
+    return "".join(f"{line}\n" for line in _lines())
 
 
-def _page() -> Iterator[str]:
+def _lines() -> Iterator[str]:
     yield f'.TH DNET-TUI 1 "" "dnet-tui {cli.VERSION}" "User Commands"'
     yield from (".nh", ".ad l", ".SH NAME", f"dnet-tui \\- {cli.PURPOSE}")
     yield from (".SH SYNOPSIS", ".B dnet\\-tui", "[options] [COMMAND ...]")

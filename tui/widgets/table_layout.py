@@ -32,6 +32,8 @@ AIRY = 100
 _NO_SPAN: Span = (" ", "")
 _NO_CELLS: frozenset[int] = frozenset()
 _BARS = 8
+#: Lines that the message of an empty list takes, with the heading.
+_MESSAGE = 5
 
 
 class TableLook(Struct, frozen=True):
@@ -206,7 +208,8 @@ class TableLayout:
         room = max(1, self.width - rows.LEFT - rows.RIGHT)
         lines = foot(moment, self.model.place, room) if foot is not None and moment is not None else ()
         pinned = [(("  ", ""), *cut_line(line, room)) for line in lines]
-        most = max(0, self.height // 3)
+        # An empty list keeps room for its message only.
+        most = max(0, self.height // 3, 0 if self.model.order else self.height - _MESSAGE)
         if 0 < most < len(pinned):
             # Nothing is left out unsaid.
             pinned[most - 1 :] = [(("  ", ""), (f"and {len(pinned) - most + 1} more", "muted"))]

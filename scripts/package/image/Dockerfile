@@ -16,7 +16,10 @@ RUN install -D /usr/bin/nsenter /usr/libexec/dnet-tui-nsenter && \
     setcap cap_sys_admin,cap_sys_chroot,cap_sys_ptrace+ep /usr/libexec/dnet-tui-nsenter
 COPY --from=unpacked /dnet-tui /usr/lib/dnet-tui
 COPY entrypoint.sh in-docker.sh /usr/lib/dnet-tui/
-RUN ln -s ../lib/dnet-tui/dnet-tui /usr/bin/dnet-tui
+# /etc/localtime is a link, and the host's would be mounted over its target. entrypoint.sh writes the list of users, also
+# with --read-only or --user.
+RUN ln -s ../lib/dnet-tui/dnet-tui /usr/bin/dnet-tui && rm -f /etc/localtime && ln -sf /dev/shm/dnet-tui-passwd /etc/passwd
 LABEL org.opencontainers.image.title=dnet-tui org.opencontainers.image.licenses=MIT
+# Until entrypoint.sh has looked, the container has no part of the host.
 ENV LANG=C.UTF-8 DNET_TUI_CONTAINER=nothing
 ENTRYPOINT ["/bin/sh", "/usr/lib/dnet-tui/entrypoint.sh"]

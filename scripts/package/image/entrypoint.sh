@@ -3,29 +3,35 @@
 # and becomes the owner of the home folder, so that files stay theirs and SSH logs in under their name.
 if [ "$*" = script ]; then exec cat /usr/lib/dnet-tui/in-docker.sh; fi
 
+# Docker finds no user in the image, and takes / for the home folder.
+[ "$HOME" != / ] || export HOME=/root
+
 mounted() { [ "$(findmnt -n -o TARGET -T "$1" 2>/dev/null || echo /)" != / ]; }
 differs() { [ "$(readlink "/proc/1/ns/$1")" != "$(readlink "/proc/self/ns/$1")" ]; }
-on_host() { [ "$entered" ] && /usr/libexec/dnet-tui-nsenter --all --no-fork --target 1 "$@" 2>/dev/null; }
+on_host() { [ "$may_enter" ] && /usr/libexec/dnet-tui-nsenter --all --no-fork --target 1 "$@" 2>/dev/null; }
 
-socket=/var/run/docker.sock parts=image entered=
+# The first word only says that this is the image.
+socket=/var/run/docker.sock parts=image may_enter=
 [ -S $socket ] && parts="$parts socket"
 # The host's name proves nothing: --hostname gives it, too.
 if [ -d /sys/class/net/docker0 ] || [ -d /sys/class/net/docker_gwbridge ]; then
-  parts="$parts network" entered=yes
-  if differs mnt && ! differs net && on_host true; then parts="$parts processes"; else entered=; fi
+  parts="$parts network" may_enter=yes
+  if differs mnt && ! differs net && on_host true; then parts="$parts processes"; else may_enter=; fi
 fi
 mounted "$HOME/.ssh" && parts="$parts ssh"
 mounted "$HOME" && parts="$parts home ssh"
 export DNET_TUI_CONTAINER="$parts"
 
-uid=$(stat -c %u "$HOME" 2>/dev/null) gid=$(stat -c %g "$HOME" 2>/dev/null)
-if [ "$(id -u)" != 0 ] || ! mounted "$HOME"; then exec dnet-tui "$@"; fi
+uid=$(id -u) gid=$(id -g)
+if [ "$uid" = 0 ] && mounted "$HOME"; then uid=$(stat -c %u "$HOME") gid=$(stat -c %g "$HOME"); fi
 name=$(on_host id -nu "$uid") || name=${USER:-$(basename "$HOME")}
 [ "$uid" = 0 ] && name=root
+primary=$(on_host id -g "$name") && gid=$primary
+# ssh finds ~/.ssh by this entry, not by HOME.
+[ -e /etc/passwd ] || printf '%s:x:%s:%s::%s:/bin/bash\n' "$name" "$uid" "$gid" "$HOME" >/dev/shm/dnet-tui-passwd
+export USER="$name" LOGNAME="$name"
+[ "$uid" != "$(id -u)" ] || exec dnet-tui "$@"
+
 groups=$(on_host id -G "$name") || groups=$gid
 [ -S $socket ] && groups="$groups $(stat -c %g $socket)"
-# ssh finds ~/.ssh by this entry, not by HOME; the first one for a uid counts.
-known=$(cat /etc/passwd)
-printf '%s:x:%s:%s::%s:/bin/bash\n%s\n' "$name" "$uid" "$gid" "$HOME" "$known" >/etc/passwd
-export USER="$name" LOGNAME="$name"
 exec setpriv --reuid "$uid" --regid "$gid" --groups "$(echo "$groups" | tr ' ' ,)" dnet-tui "$@"

@@ -1,29 +1,61 @@
 #!/bin/sh
-# Runs the image of dnet-tui as if the program were installed on this machine. Remove the lines that you do not want:
+# Runs the image of dnet-tui as if the program were installed on this machine. Remove the options that you do not want:
 # dnet-tui says so when it misses one.
-set -- "${DNET_TUI_IMAGE:-dnet-tui}" "$@"
+docker="docker -H unix:///var/run/docker.sock" name=dnet-tui-$$
+case $HOME in /*) ;; *) HOME=$(getent passwd "$(id -u)" | cut -d: -f6) ;; esac
+case $HOME in / | "" | *:*) echo "dnet-tui: the home folder '$HOME' cannot be mounted; set HOME to another one" >&2; exit 2 ;; esac
+
+# Docker would use up input that is not meant for dnet-tui, as in a loop.
+input=
+for word in "$@"; do
+  case $word in - | *=- | */dev/stdin | --interactive | --line | -i* | -[!-]*i*) input=-i ;; esac
+done
+set -- $input "${DNET_TUI_IMAGE:-dnet-tui}" "$@"
+# Docker would hold ctrl+p back, as the first of its keys to detach.
+[ -t 0 ] && [ -t 1 ] && set -- -it --detach-keys 'ctrl-^,ctrl-^,ctrl-^' -e TERM -e COLORTERM -e NO_COLOR "$@"
 
 # Routes and interfaces of this machine, and forwarded ports.
 set -- --network host "$@"
-# A shell on this machine, its load and its connections; trace and doctor without a helper container.
-set -- --pid host --privileged "$@"
-# Your SSH keys, configuration, journal and files, as your user.
-set -- -v "$HOME:$HOME" -e HOME -e USER "$@"
-[ -S "${SSH_AUTH_SOCK:-}" ] && set -- -v "$SSH_AUTH_SOCK:/run/ssh-agent" -e SSH_AUTH_SOCK=/run/ssh-agent "$@"
-# The current folder, unless it would hide the image's own files.
-case $PWD in
-"$HOME" | "$HOME"/*) set -- -w "$PWD" "$@" ;;
-/ | /etc | /run | /var | /usr | /usr/bin | /usr/lib* | /usr/sbin | /usr/share | /bin | /sbin | /lib* | /dev* | /proc* | /sys*)
-  set -- -w /sys "$@" ;; # where no file is found, and none can be written and lost
-*) set -- -v "$PWD:$PWD" -w "$PWD" "$@" ;;
-esac
-for name in $(env | sed -nE 's/^(DNET_TUI_[A-Z_]+|DOCKER_(HOST|CONTEXT|CONFIG|TLS_VERIFY|CERT_PATH)|XDG_(CONFIG|STATE)_HOME)=.*/\1/p'); do
-  set -- -e "$name" "$@"
-done
-[ -e /etc/localtime ] && set -- -v /etc/localtime:/run/localtime:ro -e "TZ=${TZ:-:/run/localtime}" "$@"
-# Docker would hold ctrl+p back, as the first of its keys to detach.
-[ -t 0 ] && [ -t 1 ] && set -- -t --detach-keys 'ctrl-^,ctrl-^,ctrl-^' -e TERM -e COLORTERM -e NO_COLOR "$@"
 
-# Without a log driver, what is on screen is not written to Docker's log. The container always runs on this machine.
-exec docker -H unix:///var/run/docker.sock run -i --rm --name "dnet-tui-$$" --log-driver none --security-opt label=disable \
+# A shell on this machine, its load and its connections; trace and doctor without a helper container.
+# Docker 20.10 fails at --privileged on a machine that itself lacks a capability: there, the part that is needed.
+held=0x$(sed -n 's/^CapBnd:[[:space:]]*//p' /proc/self/status)
+if [ $((held + 1)) -ge $((2 << $(cat /proc/sys/kernel/cap_last_cap))) ]; then
+  set -- --pid host --privileged "$@"
+else
+  set -- --pid host --cap-add SYS_ADMIN --cap-add SYS_PTRACE --cap-add NET_ADMIN --security-opt apparmor=unconfined "$@"
+fi
+
+# Your SSH keys, configuration, journal and files, as your user. Elsewhere nothing can be written, and lost at the end.
+set -- --read-only -v "$HOME:$HOME" -v /tmp:/tmp -e "HOME=$HOME" -e USER "$@"
+# A system folder would hide the image's own; in /sys no file of yours is found.
+case $PWD in
+/ | /etc | /run | /var | /usr | /usr/bin | /usr/sbin | /usr/share | /usr/lib | /usr/lib64 | /usr/lib/* | /usr/libexec | \
+  /bin | /sbin | /lib | /lib64 | /lib/* | /dev | /dev/* | /proc | /proc/* | /sys | /sys/* | *:*) here= ;;
+*) here=$PWD ;;
+esac
+set -- -w "${here:-/sys}" "$@"
+# The current folder, and where your variables and links lead outside your home folder, each at its own path.
+config=${XDG_CONFIG_HOME:-$HOME/.config}/dnet-tui state=${XDG_STATE_HOME:-$HOME/.local/state}/dnet-tui
+[ -z "$XDG_STATE_HOME" ] || (umask 077 && mkdir -p "$state")
+for named in "$here" "$config" "$DNET_TUI_CONFIG" "$state" "$HOME/.ssh" "$SSH_AUTH_SOCK" \
+  "$DOCKER_CONFIG" "$DOCKER_CERT_PATH"; do
+  case $named in "$HOME"/*) path=$(readlink -f "$named") ;; *) path=$named ;; esac
+  case $path in
+  "$HOME" | "$HOME"/* | /tmp | /tmp/* | *:*) ;;
+  /*) [ -e "$path" ] && set -- -v "$path:$path" "$@" ;;
+  esac
+done
+passed='DNET_TUI_[A-Za-z_]+|DOCKER_(HOST|CONTEXT|CONFIG|TLS_VERIFY|CERT_PATH)|XDG_(CONFIG|STATE)_HOME|SSH_AUTH_SOCK|TZ'
+for variable in $(env | sed -nE "s/^($passed)=.*/\1/p"); do set -- -e "$variable" "$@"; done
+[ -e /etc/localtime ] && set -- -v /etc/localtime:/etc/localtime:ro "$@"
+
+# A container outlives the docker CLI, as after a closed pipe.
+(
+  trap '' HUP INT TERM
+  while kill -0 $$; do sleep 1; done
+  $docker kill --signal HUP $name
+) </dev/null >/dev/null 2>&1 &
+# Without a log driver, what is on screen is not written to Docker's log. SELinux would deny the socket.
+exec $docker run --rm --name $name --log-driver none --security-opt label=disable \
   -v /var/run/docker.sock:/var/run/docker.sock "$@"

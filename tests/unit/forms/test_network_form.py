@@ -270,3 +270,11 @@ def test_what_a_driver_is_for_is_said_alike_in_plan_list_and_form() -> None:
     # AND every driver that there is fits its row
     assert {fact.name for fact in DRIVERS} == set(PURPOSES)
     assert all(len(purpose(fact.name)) <= 56 for fact in DRIVERS)
+
+
+def test_a_subnet_is_not_approved_where_no_routes_were_read() -> None:
+    form = _form(NETWORK="n", subnet="10.77.0.0/24")
+    form.begin(Gathered(extra=KnownRoutes((), (("m1", "not asked: reached over the network"),), NOW)))
+    form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
+    assert SPEC.fields["subnet"].verdict(form.view) is None
+    assert "not checked against any node's routes. m1: not asked" in str(form.view.errors("subnet"))

@@ -59,11 +59,14 @@ def test_every_option_of_a_command_is_offered(command: str) -> None:
         ("check quorum q", []),
         ("check disk q", ["quorum"]),
         ("exec shop_wo", ["shop_worker"]),
+        ("exec webapp1.", ["webapp1.1"]),
         ("exec -itu root shop_wo", ["shop_worker"]),
         ("exec -u shop_wo", []),
         ("exec web shop_wo", []),
         ("exec web -- --a", []),
         ("exec --nodes shop_wo", []),
+        ("exec --nodes --node worker-1 --js", ["--json"]),
+        ("exec --nodes df --js", []),
         ("stats a b shop_wo", ["shop_worker"]),
         ("trace a shop_wo", ["shop_worker"]),
         ("trace a b shop_wo", []),
@@ -78,7 +81,11 @@ def test_every_option_of_a_command_is_offered(command: str) -> None:
         ("--demo exec shop_wo", []),
         ("-H unix:///nowhere exec shop_wo", []),
         ("exec -Hunix:///nowhere shop_wo", []),
-        ("exec 'shop_wo", []),
+        ("exec 'shop_wo", ["shop_worker"]),
+        ('exec "shop_wo', ["shop_worker"]),
+        ("exec 2>/dev/null shop_wo", ["shop_worker"]),
+        ("exec > out 2>&1 shop_wo", ["shop_worker"]),
+        ("ps > o", [":paths"]),
         ("nothing ", []),
     ],
 )
@@ -136,6 +143,7 @@ def test_tab_in_a_real_shell(shell: str, tmp_path: Path) -> None:
             ("--theme=da", "--theme=dark X"),
             ("--log-file on", "--log-file one.log X"),
             ("--log-file=on", "--log-file=one.log X"),
+            ("ps > on", "ps > one.log X"),
             ("cp shop_wo", "cp shop_worker:X"),
             ("do -- docker service scale shop_wo", "do -- docker service scale shop_worker=X"),
         ):
@@ -146,9 +154,8 @@ def test_tab_in_a_real_shell(shell: str, tmp_path: Path) -> None:
             terminal.gone(completed)
 
 
-def test_the_manual_page_has_every_command_and_option(capsys: pytest.CaptureFixture[str]) -> None:
-    man.run()
-    page = capsys.readouterr().out
+def test_the_manual_page_has_every_command_and_option() -> None:
+    page = man.page()
     sections = dict(re.findall(r"^\.SS (\w+)\n(.*?)(?=^\.S)", page.replace("\\-", "-"), re.MULTILINE | re.DOTALL))
     assert list(sections) == [name for name, _ in cli.COMMANDS]
     assert all(row[0] in sections[command] for command, rows in arguments.OPTIONS.items() for row in rows)

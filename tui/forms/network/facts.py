@@ -21,7 +21,7 @@ from tui.forms.lines import good, heading, quiet, wrapped
 from tui.forms.spec import FormView, Offer
 from tui.look.symbols import gauge, sym
 from tui.text.ago import number
-from tui.text.fit import cut_line
+from tui.text.fit import cut_line, wrap_line
 from tui.text.span import BLANK, Line, line
 
 #: Subnets compared at most.
@@ -269,6 +269,10 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def _checks(view: FormView) -> Iterator[Diagnostic]:
+    routes = seen(view)
+    if view.list("subnet") and routes.missing and not routes.machines:
+        first, why = routes.missing[0]
+        yield warning(f"It is not checked against any node's routes. {first}: {why}.", "subnet")
     mtu, name, node = _wire(view)
     given = view.text("mtu")
     if given.isdecimal() and mtu and 68 <= int(given[:6]) <= 65535 and int(given) + _takes(view) > mtu:
@@ -406,7 +410,7 @@ def _against(view: FormView, cells: int) -> list[Line]:
     if len(shown) < len(groups):
         rows.append(quiet(f"  and {len(groups) - len(shown)} more" + (", none overlaps" if meant is not None else "")))
     for name, why in seen(view).missing[:4]:
-        rows.append(cut_line(line(("? ", "muted"), f"{name:<17} ", (why, "muted")), cells))
+        rows += wrap_line(line(("? ", "muted"), f"{name:<17} ", (why, "muted")), cells, indent=2)
     if len(seen(view).missing) > 4:
         rows.append(quiet(f"? and {len(seen(view).missing) - 4} more not asked"))
     if not view.gathered.extra:
