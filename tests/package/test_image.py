@@ -75,7 +75,7 @@ def test_guards_outside_the_home_folder_hold(swarm: Lab) -> None:
     ):
         done = said(as_ops(swarm, "env", variable, SCRIPT, "do", "--yes", "--", "docker", "service", "scale", "web=3"))
         assert done.returncode == 1
-        assert "read-only" in done.stderr.lower()
+        assert "This session changes nothing" in done.stderr
 
 
 def test_the_script_behaves_like_the_program(swarm: Lab) -> None:
@@ -124,3 +124,22 @@ def test_what_is_missing_is_named(swarm: Lab, options: tuple[str, ...], words: s
     done = said(swarm.manager.enter(["docker", "run", "--rm", *options, "dnet-tui", *words.split()]))
     assert done.returncode != 0
     assert option in done.stdout + done.stderr
+
+
+def test_the_screen_names_what_is_missing(swarm: Lab) -> None:
+    with Tmux(
+        swarm.manager.enter(["docker", "run", "-it", "--rm", *SOCKET, "dnet-tui", "-v", "nodes"]), columns=120
+    ) as app:
+        app.wait("lacks the host's configuration")
+        app.until(lambda _: "manager1" in app.listed(), "the nodes")
+        app.answer("s")
+        app.wait("lacks the host's processes")
+        # A subnet is not approved by the container's own routes.
+        app.keys("5")
+        app.wait("━━ Networks")
+        app.keys("n")
+        app.wait("Subnet")
+        app.keys("x", "Tab", "Tab")
+        app.type(f"{swarm.spec.subnet}0/24")
+        app.keys("Tab")
+        assert "--network" in app.wait("not checked against")

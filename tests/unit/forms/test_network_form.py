@@ -274,6 +274,9 @@ def test_what_a_driver_is_for_is_said_alike_in_plan_list_and_form() -> None:
 
 def test_a_subnet_is_not_approved_where_no_routes_were_read() -> None:
     form = _form(NETWORK="n", subnet="10.77.0.0/24")
+    form.begin(Gathered())
+    form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
+    assert _text(SPEC.fields["subnet"].verdict(form.view)) == "253 addresses"
     form.begin(Gathered(extra=KnownRoutes((), (("m1", "not asked: reached over the network"),), NOW)))
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert SPEC.fields["subnet"].verdict(form.view) is None

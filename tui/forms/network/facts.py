@@ -152,7 +152,8 @@ def subnet_verdict(view: FormView) -> Line | None:
         return None
     if any(f.severity is Severity.WARNING for f in view.errors("subnet")):
         return None
-    return good(size_of(given[0]) if len(given) == 1 else plural(len(given), "subnet"))
+    size = size_of(given[0]) if len(given) == 1 else plural(len(given), "subnet")
+    return good(size) if view.gathered.extra else quiet(size)  # no approval before the routes are read
 
 
 def subnet_offer(view: FormView) -> Offer | None:
