@@ -133,7 +133,7 @@ def test_the_screen_names_what_is_missing(swarm: Lab) -> None:
         app.wait("lacks the host's configuration")
         app.until(lambda _: "manager1" in app.listed(), "the nodes")
         app.answer("s")
-        app.wait("lacks the host's processes")
+        app.wait("--pid host --privileged")
         # A subnet is not approved by the container's own routes.
         app.keys("5")
         app.wait("━━ Networks")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
 import subprocess
@@ -37,6 +38,8 @@ def test_a_full_disk_does_not_write_over_the_screen(capfd: pytest.CaptureFixture
     # GIVEN a file that takes nothing WHEN something is logged THEN nothing is said about it
     handler = logfile.LogFile("/dev/full")
     handler.emit(told("first"))
+    with contextlib.suppress(OSError):  # as logging does at the exit
+        handler.close()
     assert capfd.readouterr() == ("", "")
 
 

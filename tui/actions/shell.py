@@ -53,8 +53,10 @@ def _own_shell(context: ActionContext) -> str:
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
         return ""
-    lacking = own_container.missing(own_container.Part.PROCESSES) if cluster.engine.endpoint.startswith("unix:") else ""
-    return lacking or f"{snapshot.node_name(snapshot.node_id)} is reached by its engine's address only"
+    lacking = own_container.missing(own_container.Part.PROCESSES)
+    if lacking and cluster.engine.endpoint.startswith("unix:"):
+        return lacking
+    return f"{snapshot.node_name(snapshot.node_id)} is reached by its engine's address only"
 
 
 def can_enter(context: ActionContext, needs: str = "a shell needs") -> Applies:
