@@ -135,7 +135,7 @@ def test_the_screen_names_what_is_missing(swarm: Lab) -> None:
         app.answer("s")
         app.wait("--pid host --privileged")
         # A subnet is not approved by the container's own routes.
-        app.keys("5")
+        app.answer("5")  # keys right behind `s` count as meant for the shell
         app.wait("━━ Networks")
         app.keys("n")
         app.wait("Subnet")
