@@ -213,6 +213,7 @@ def _taken_ports(view: View, node_id: str, node: answers.Node) -> Iterator[Fault
             continue
         yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (f"ss -lnp sport = :{one.port}",))
     for link in node.interfaces:
-        if link.kind == "vxlan" and link.port == data:
+        # One that is down has no port. Docker makes each of its own here, and moves it away some milliseconds later.
+        if link.kind == "vxlan" and link.port == data and link.up:
             sentence = f"{link.name} on {name} uses UDP {data} too, the port of the swarm's overlays."
             yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (f"ip -d link show {link.name}",))
