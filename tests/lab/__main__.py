@@ -101,7 +101,7 @@ def _print(lab: Lab) -> None:
     owner = f", owned by process {lab.owner.pid}" if lab.owner else ""
     print(f"lab {lab.name}: running{owner}")
     for node in lab.nodes.values():
-        print(f"  {node.name:10} {node.address:15} pid {node.pid:<7} {node.socket}")
+        print(f"  {node.name:10} {node.spec.engine or '-':8} {node.address:15} pid {node.pid:<7} {node.socket}")
 
 
 def _down(options: argparse.Namespace) -> int:

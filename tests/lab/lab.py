@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
-from tests.lab import cgroups, engine_api, images, node_files, processes, requirements, sample, seed_images
+from tests.lab import cgroups, engine_api, engines, images, node_files, processes, requirements, sample, seed_images
 from tests.lab import state as states
 from tests.lab.engine_api import PATIENCE
 from tests.lab.node import LabNode
@@ -123,7 +123,7 @@ def up(spec: LabSpec, owner: int | None = None) -> Lab:
             return running
         _remove(spec.name)
         try:
-            return _start(spec, owner, archives)
+            return _start(engines.assign(spec), owner, archives)
         except BaseException:
             # An interrupted or failed start leaves nothing either, unless
             # somebody wants to look at it; "down" removes it then.

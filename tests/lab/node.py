@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -12,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.lab import engine_api
+from tests.lab import engine_api, engines
 from tests.lab.engine_api import PATIENCE
 from tests.lab.spec import LabSpec, NodeSpec
 
@@ -43,6 +44,8 @@ with socket.create_server(("", int(sys.argv[1]))) as server:
         held.append(server.accept())
 """
 
+_CONTAINERD_SOCKET = "/run/containerd/containerd.sock"
+
 _UNTIL_GONE = "while kill -0 $engine 2>/dev/null; do sleep 0.05; done"
 
 
@@ -68,6 +71,11 @@ class LabNode:
     def address(self) -> str:
         """Its address on the wire."""
         return self.lab.address(self.name)
+
+    @property
+    def current(self) -> bool:
+        """Whether it runs the current engine, with the containerd image store, rather than 20.10."""
+        return self.spec.engine == "current"
 
     @property
     def socket(self) -> Path:
@@ -122,6 +130,10 @@ class LabNode:
         if self.spec.behind:
             others = f"-p tcp --dport {self.spec.ssh_port} ! -s {self.lab.address(self.spec.behind)}"
             commands.append(f"iptables -I INPUT {others} -j DROP")
+        if self.current:
+            # As Docker's packages run it: a service of its own, with the images in /var/lib/containerd.
+            commands.append(self._in_background(["env", f"PATH={self._engine_path}", "containerd"], "containerd.log"))
+            commands.append(f"until [ -S {_CONTAINERD_SOCKET} ]; do kill -0 $!; sleep 0.02; done")
         if self.spec.engine:
             commands.append(self._engine_command())
         self._shell("\n".join(commands))
@@ -202,9 +214,16 @@ class LabNode:
     def _pid_file(self) -> Path:
         return Path(f"/proc/{self.pid}/root/run/docker.pid")
 
+    @property
+    def _engine_path(self) -> str:
+        return engines.search_path("current" if self.current else "old")
+
     def _engine_command(self) -> str:
         words = [
-            "dockerd",
+            *("env", f"PATH={self._engine_path}", "dockerd"),
+            # It would otherwise prefer the machine's, which belongs to another version.
+            *("--userland-proxy-path", shutil.which("docker-proxy", path=self._engine_path) or "docker-proxy"),
+            *(("--containerd", _CONTAINERD_SOCKET) if self.current else ()),
             *("-H", "unix:///var/run/docker.sock"),
             *("-H", f"unix://{self.socket}"),
             *("--cgroup-parent", f"{self.lab.cgroup}/{self.name}"),

@@ -24,6 +24,11 @@ PrintMotd no
 Subsystem sftp internal-sftp
 """
 
+_CONTAINERD = """\
+version = 2
+disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]
+"""
+
 
 def make_keys(spec: LabSpec) -> None:
     """Makes a key pair for the lab's users, and one for each node's sshd."""
@@ -46,6 +51,7 @@ def write_node(spec: LabSpec, node: NodeSpec) -> None:
     """Lay out the folder of one node; ``make_keys`` comes before."""
     folder = spec.node_folder(node.name)
     (folder / "docker").mkdir(parents=True, mode=0o710)
+    (folder / "containerd").mkdir(mode=0o711)
     for own in OWN_FOLDERS:
         for layer in ("upper", "work"):
             path = folder / own.strip("/") / layer
@@ -67,6 +73,11 @@ def _write_etc(spec: LabSpec, node: NodeSpec, etc: Path) -> None:
     # Not a loopback address: docker would give containers a public one instead.
     (etc / "resolv.conf").write_text(f"nameserver {spec.gateway}\noptions attempts:1 timeout:1\n")
     _hiding_folder(etc / "docker", 0o755)
+    if node.engine == "current":
+        # In the file: the fallback, 26.1, has no --feature.
+        (etc / "docker/daemon.json").write_text('{"features": {"containerd-snapshotter": true}}\n')
+    _hiding_folder(etc / "containerd", 0o755)
+    (etc / "containerd/config.toml").write_text(_CONTAINERD)
     ssh = etc / "ssh"
     ssh.mkdir()
     host_key = ssh / "lab_host_key"

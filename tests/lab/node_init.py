@@ -89,8 +89,9 @@ def _mount_all(folder: Path) -> None:
         kernel.mount("tmpfs", empty, "tmpfs", data="mode=755")
     for needed in ("/run/sshd", "/run/lock"):
         os.mkdir(needed, 0o755)
-    os.makedirs("/var/lib/docker", exist_ok=True)
-    kernel.mount(str(folder / "docker"), "/var/lib/docker", flags=kernel.MS_BIND)
+    for data in ("docker", "containerd"):
+        os.makedirs(f"/var/lib/{data}", exist_ok=True)
+        kernel.mount(str(folder / data), f"/var/lib/{data}", flags=kernel.MS_BIND)
 
 
 def _drop_foreign_namespaces() -> None:

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Install what the lab needs from Debian's or Ubuntu's own packages. Run as
-# root; does nothing (and asks the network nothing) when all is there already.
+# Install what the lab needs from Debian's or Ubuntu's own packages, and fetch
+# its engines. Run as root; does nothing (and asks the network nothing) when all
+# is there already.
 set -eu
 
 policy=/usr/sbin/policy-rc.d
@@ -8,6 +9,8 @@ policy=/usr/sbin/policy-rc.d
 wanted() {
     printf '%s\n' docker.io iptables iproute2 busybox-static openssh-server \
         openssh-client tmux nano bash procps sudo util-linux
+    # For fetch_engines.sh: Debian's signing keys, and a library of the 20.10 engine.
+    printf '%s\n' debian-archive-keyring libdevmapper1.02.1
     # For images of a web application and a database (seed_images.py); none of these starts a service.
     printf '%s\n' mariadb-server-core mariadb-client-core php-cli php-mysql
     # Completion is tried in each shell, the manual page in groff.
@@ -33,12 +36,12 @@ keep_services_down() {
     trap 'rm -f "$policy"' EXIT
 }
 
-if [ -z "$(missing)" ]; then
-    exit 0
+if [ -n "$(missing)" ]; then
+    keep_services_down
+    apt-get update -qq
+    # Only after the update is it known whether docker-cli exists here.
+    # shellcheck disable=SC2046
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+        $(missing)
 fi
-keep_services_down
-apt-get update -qq
-# Only after the update is it known whether docker-cli exists here.
-# shellcheck disable=SC2046
-DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-    $(missing)
+sh "$(dirname "$0")/fetch_engines.sh"

@@ -6,7 +6,7 @@ import os
 import shutil
 import sys
 
-from tests.lab import cgroups
+from tests.lab import cgroups, engines
 
 _COMMANDS = {
     "dockerd": "docker.io",
@@ -43,6 +43,8 @@ def why_not() -> str | None:
     missing = [package for name, package in _COMMANDS.items() if shutil.which(name) is None]
     if missing:
         return f"the lab needs packages: {'; '.join(missing)} (tests/lab/packages.sh installs them)"
+    if absent := engines.missing():
+        return f"the lab needs the {' and the '.join(absent)} engine (tests/lab/packages.sh fetches them)"
     if not cgroups.hierarchies():
         return "the lab needs cgroups at /sys/fs/cgroup"
     return None

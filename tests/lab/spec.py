@@ -23,6 +23,8 @@ OWN_FOLDERS = ("/etc", "/root", "/home")
 EMPTY_FOLDERS = ("/run", "/var/log")
 
 Role = Literal["manager", "worker", "none"]
+#: "current" is 28.5 or newer with the containerd image store, "old" is 20.10.
+Engine = Literal["current", "old"]
 HostKeyTrust = Literal["known", "unknown", "changed"]
 
 
@@ -40,6 +42,7 @@ class NodeSpec:
     """A node, before it exists.
 
     ``role`` is its part in the swarm ("none": an engine that has not joined);
+    ``engine`` names its Docker version (True: the lab chooses; False: none);
     ``trust`` is what the other nodes' known_hosts say about its host key;
     ``silent`` puts something in sshd's place that takes connections and never
     says a word; ``behind`` names the only node from which its sshd can be
@@ -48,7 +51,7 @@ class NodeSpec:
 
     name: str
     role: Role = "worker"
-    engine: bool = True
+    engine: Engine | bool = True
     engine_options: tuple[str, ...] = ()
     ssh: bool = True
     ssh_port: int = 22

@@ -1,0 +1,51 @@
+#!/bin/sh
+# Unpack the Docker versions that the tests use into a cache folder; nothing is installed. Run as root.
+#   current/  dockerd and containerd of Debian sid (28.5 or newer), or else of Debian 13 (26.1)
+#   old/      those of Debian 12 (20.10)
+#   cli/      the docker CLI 29 of conda-forge, where micromamba is installed
+# A folder that exists is kept: delete it to fetch it again.
+set -eu
+
+cache=${DNET_LAB_ENGINES:-/var/cache/dnet-tui-lab}
+keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+mkdir -p "$cache"
+work=$(mktemp -d "$cache/.fetch.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+chmod 755 "$work"
+
+# apt-get with its own sources and lists, so that the machine's stay as they are.
+private_apt() {
+    apt-get -qq -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts=- \
+        -o Dir::State::Lists="$work/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$work/apt" \
+        -o Acquire::Retries=2 "$@"
+}
+
+# fetch SUITE NAME: fails unless the programs also run with this machine's libraries.
+fetch() {
+    rm -rf "$work/debs" "$work/root"
+    mkdir -p "$work/lists/partial" "$work/debs" "$work/root" || return
+    chown _apt "$work/debs"
+    echo "deb [signed-by=$keyring] http://deb.debian.org/debian $1 main" >"$work/sources.list"
+    private_apt update --error-on=any || return
+    (cd "$work/debs" && private_apt download docker.io containerd) || return
+    for deb in "$work"/debs/*.deb; do
+        dpkg -x "$deb" "$work/root" || return
+    done
+    for program in dockerd containerd; do
+        "$(find "$work/root" -type f -path "*bin/$program")" --version || return
+    done
+    mv "$work/root" "$cache/$2"
+}
+
+if [ ! -d "$cache/current" ] && ! fetch sid current; then
+    echo "WARNING: Debian sid's engine is not available; the lab's current engine is Debian 13's 26.1." >&2
+    fetch trixie current
+fi
+if [ ! -d "$cache/old" ]; then
+    fetch bookworm old
+fi
+if [ ! -x "$cache/cli/bin/docker" ]; then
+    rm -rf "$cache/cli"
+    micromamba create -q -y -p "$cache/cli" --override-channels -c conda-forge 'docker-cli=29' ||
+        echo "WARNING: the docker CLI 29 is not available (it needs micromamba); tests use its recordings." >&2
+fi
