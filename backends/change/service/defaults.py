@@ -1,0 +1,150 @@
+"""A service spec as the engine stores it.
+
+The engine converts a spec to swarmkit's types and back (moby, ``daemon/cluster/convert``). That fills in enum defaults,
+drops fields that swarmkit lacks, and drops what the API version does not have (``adjustForAPIVersion``).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from backends.change.cli.numbers import parse_float32
+from backends.change.cli.surroundings import newer
+from backends.change.service.parts import CONTAINER, Path
+from backends.change.spec import Spec
+
+# Members of a list have the path of the list.
+_MOUNTS, _PRIVILEGES = (*CONTAINER, "Mounts"), (*CONTAINER, "Privileges")
+_RESOURCES, _RESTART = ("TaskTemplate", "Resources"), ("TaskTemplate", "RestartPolicy")
+_JOB = ("Mode", "ReplicatedJob")
+
+#: Maps of strings, in which an empty value counts. ``Options`` is a map wherever it is an object.
+_STRING_MAPS = frozenset({"Labels", "Sysctls", "Options", "DriverOpts"})
+#: Go pointers: zero or false is another value than none.
+_POINTERS = frozenset(
+    {
+        (*CONTAINER, "Init"),
+        (*CONTAINER, "StopGracePeriod"),
+        (*_RESTART, "Delay"),
+        (*_RESTART, "Window"),
+        (*_RESOURCES, "SwapBytes"),
+        (*_RESOURCES, "MemorySwappiness"),
+        ("Mode", "Replicated", "Replicas"),
+        (*_JOB, "MaxConcurrent"),
+        (*_JOB, "TotalCompletions"),
+    }
+)
+#: Fields that the engine accepts and does not store.
+_DROPPED = frozenset(
+    {
+        *((*_MOUNTS, name) for name in ("Consistency", "ImageOptions", "ClusterOptions")),
+        *(
+            (*_MOUNTS, "BindOptions", name)
+            for name in ("CreateMountpoint", "ReadOnlyNonRecursive", "ReadOnlyForceRecursive")
+        ),
+    }
+)
+#: The first API version that stores a field.
+_SINCE: Mapping[Path, str] = {
+    (*CONTAINER, "Init"): "1.37",
+    (*CONTAINER, "Sysctls"): "1.40",
+    ("TaskTemplate", "Placement", "MaxReplicas"): "1.40",
+    **{(*CONTAINER, name): "1.41" for name in ("CapabilityAdd", "CapabilityDrop", "Ulimits")},
+    (*_RESOURCES, "Limits", "Pids"): "1.41",
+    **{(*_PRIVILEGES, name): "1.44" for name in ("Seccomp", "AppArmor", "NoNewPrivileges")},
+    (*CONTAINER, "Healthcheck", "StartInterval"): "1.44",
+    (*_MOUNTS, "VolumeOptions", "Subpath"): "1.45",
+    (*_MOUNTS, "TmpfsOptions", "Options"): "1.46",
+    (*CONTAINER, "OomScoreAdj"): "1.46",
+    (*_RESOURCES, "SwapBytes"): "1.52",
+    (*_RESOURCES, "MemorySwappiness"): "1.52",
+}
+#: Defaults of an object's fields; they apply only where the object itself is present.
+_DEFAULTS: Mapping[Path, Spec] = {
+    ("Mode", "Replicated"): {"Replicas": 1},
+    ("TaskTemplate",): {"Runtime": "container"},
+    _RESTART: {"Condition": "any"},
+    (*_PRIVILEGES, "Seccomp"): {"Mode": "default"},
+    (*_PRIVILEGES, "AppArmor"): {"Mode": "default"},
+    ("EndpointSpec",): {"Mode": "vip"},
+    ("UpdateConfig",): {"FailureAction": "pause", "Order": "stop-first"},
+    ("RollbackConfig",): {"FailureAction": "pause", "Order": "stop-first"},
+}
+
+
+def normalized(spec: Spec, api_version: str = "") -> Spec:
+    """Returns a copy of a spec in a canonical form: two specs are equal in it if the engine stores them alike.
+
+    Zero values are left out. Empty objects and the order of lists are kept, since swarmkit replaces tasks for either.
+    Unknown fields are kept. Networks are not resolved: the engine stores their IDs. Without ``api_version`` the engine
+    is taken to know every field.
+    """
+    result: Spec = _normalized((), {**spec, "Mode": spec.get("Mode") or {"Replicated": {}}}, api_version)
+    return result
+
+
+def _normalized(path: Path, value: Any, api_version: str) -> Any:
+    if isinstance(value, list):
+        return [_normalized(path, member, api_version) for member in value]
+    if not isinstance(value, dict):
+        return _address(value, api_version) if path[-1:] == ("Nameservers",) else value
+    if path and path[-1] in _STRING_MAPS:
+        return dict(value) or None
+    result = dict(_DEFAULTS.get(path, {}))
+    for key, member in value.items():
+        field = (*path, key)
+        if field in _DROPPED or (field in _SINCE and newer(_SINCE[field], api_version)):
+            continue
+        stored = _normalized(field, member, api_version)
+        if stored or isinstance(stored, dict) or (stored is not None and field in _POINTERS):
+            result[key] = stored
+    return _CONVERSIONS[path](result) if path in _CONVERSIONS else result
+
+
+def _address(text: Any, api_version: str) -> Any:
+    """Since API 1.52 the engine parses DNS servers, and stores them in the canonical form."""
+    if not newer("1.52", api_version) and "." not in str(text):
+        with contextlib.suppress(ValueError):
+            return str(ipaddress.IPv6Address(text))
+    return text
+
+
+def _enum(value: Any, *choices: str) -> str:
+    """An enum that is matched without regard to case; anything unknown becomes the first choice."""
+    text = str(value).lower()
+    return text if text in choices else choices[0]
+
+
+def _port(port: Spec) -> Spec:
+    protocol = _enum(port.get("Protocol"), "tcp", "udp", "sctp")
+    return port | {"Protocol": protocol, "PublishMode": _enum(port.get("PublishMode"), "ingress", "host")}
+
+
+def _mount(mount: Spec) -> Spec:
+    bind = mount.pop("BindOptions", None)
+    if bind:
+        mount["BindOptions"] = bind | {"Propagation": str(bind.get("Propagation", "rprivate")).lower()}
+    return mount | {"Type": str(mount.get("Type", "bind")).lower()}
+
+
+def _job(job: Spec) -> Spec:
+    concurrent = job.get("MaxConcurrent", 1)
+    return {"MaxConcurrent": concurrent, "TotalCompletions": concurrent} | job
+
+
+def _update_config(config: Spec) -> Spec:
+    ratio = config.get("MaxFailureRatio")
+    return config if ratio is None else config | {"MaxFailureRatio": parse_float32(str(ratio))}
+
+
+_CONVERSIONS: Mapping[Path, Callable[[Spec], Spec]] = {
+    _JOB: _job,
+    CONTAINER: lambda box: box | {"Isolation": _enum(box.get("Isolation"), "default", "process", "hyperv")},
+    _MOUNTS: _mount,
+    ("EndpointSpec", "Ports"): _port,
+    ("UpdateConfig",): _update_config,
+    ("RollbackConfig",): _update_config,
+}
