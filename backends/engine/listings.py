@@ -13,7 +13,7 @@ LISTINGS = {
     "container": "/containers/json?all=true",
     "network": "/networks",
     "volume": "/volumes",
-    "image": "/images/json",
+    "image": "/images/json?all=true",
     "config": "/configs",
     "secret": "/secrets",
 }

@@ -34,7 +34,10 @@ class Image(Value, frozen=True, kw_only=True):
     image_id: str
     node_id: str = ""
     tags: tuple[str, ...] = ()
+    """The containerd image store also lists what was pulled by digest here: ``app:1@sha256:…``."""
     digests: tuple[str, ...] = ()
+    ancestors: tuple[str, ...] = ()
+    """IDs of the images that it was built on, its parent first. Those without a name are not listed themselves."""
     size: int = 0
     labels: dict[str, str] = {}
     created: float | None = None

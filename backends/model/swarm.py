@@ -80,6 +80,8 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     memory: int = 0
     root_dir: str = ""
     storage_driver: str = ""
+    containerd_store: bool = False
+    """True where containerd keeps the images, in its own root directory."""
     logging_driver: str = ""
     cgroup_driver: str = ""
     cgroup_version: str = ""

@@ -68,6 +68,7 @@ class _Info(Wire):
     MemTotal: int = 0
     DockerRootDir: str = ""
     Driver: str = ""
+    DriverStatus: list[list[str]] | None = None
     LoggingDriver: str = ""
     CgroupDriver: str = ""
     CgroupVersion: str = ""
@@ -160,6 +161,7 @@ def engine_info(info: bytes, version: bytes) -> EngineInfo:
         memory=i.MemTotal,
         root_dir=i.DockerRootDir,
         storage_driver=i.Driver,
+        containerd_store=["driver-type", "io.containerd.snapshotter.v1"] in (i.DriverStatus or ()),
         logging_driver=i.LoggingDriver,
         cgroup_driver=i.CgroupDriver,
         cgroup_version=i.CgroupVersion,

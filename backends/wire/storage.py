@@ -32,6 +32,7 @@ class _Volumes(Wire):
 
 class _Image(Wire):
     Id: str = ""
+    ParentId: str = ""
     RepoTags: StrList = None
     RepoDigests: StrList = None
     Created: int = 0
@@ -80,20 +81,32 @@ def volumes(data: bytes, node_id: str) -> list[Volume]:
 
 
 def images(data: bytes, node_id: str) -> list[Image]:
-    """Decodes the images of one node (``GET /images/json``); raises ``BadAnswer``."""
-    return [
+    """Decodes the images of one node (``GET /images/json?all=true``); raises ``BadAnswer``. Intermediate images, which
+    ``docker images`` hides, are only kept as ancestors."""
+    listed = [i for i in _IMAGES.decode(data) if i.Id]
+    parents = {i.Id: i.ParentId for i in listed}
+    with_children = set(parents.values())
+    decoded = (
         Image(
             image_id=i.Id,
             node_id=node_id,
             tags=tuple(t for t in i.RepoTags or () if t != "<none>:<none>"),
             digests=tuple(d for d in i.RepoDigests or () if d != "<none>@<none>"),
+            ancestors=_ancestors(i.Id, parents),
             size=i.Size,
             labels=i.Labels or {},
             created=float(i.Created) if i.Created else None,
         )
-        for i in _IMAGES.decode(data)
-        if i.Id
-    ]
+        for i in listed
+    )
+    return [image for image in decoded if image.tags or image.digests or image.image_id not in with_children]
+
+
+def _ancestors(image_id: str, parents: dict[str, str]) -> tuple[str, ...]:
+    chain = {image_id: None}
+    while (image_id := parents[image_id]) in parents and image_id not in chain:
+        chain[image_id] = None
+    return tuple(chain)[1:]
 
 
 def _size(data: str) -> int:

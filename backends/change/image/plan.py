@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from backends.change.cli.image_reference import registry_of, with_tag
 from backends.change.diagnostic import Diagnostic, error
+from backends.change.image.removal import (
+    NO_SUCH_IMAGE,
+    ImageRemoval,
+    can_be_pulled,
+    held_by,
+    image_removal,
+    own_images,
+    pull_reference,
+)
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
 from backends.change.pruning import passes
 from backends.change.steps import Compiled
 from backends.change.story import Danger, Story, Undo
 from backends.change.verb import CheckContext
-from backends.model import RUNNING, Container, Image, Kind, Snapshot, Volume
+from backends.model import Container, Image, Kind, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, plural, short_image, size
 
@@ -54,75 +63,100 @@ def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
     return Undo(ImageTag(source=before.image_id, target=with_tag(request.target)))
 
 
-def _loses_only_a_name(image: Image, text: str) -> bool:
-    return with_tag(text) in image.tags and len(image.tags) > 1
+def _removal(request: ImageRemove, snapshot: Snapshot) -> ImageRemoval:
+    force, prune_parents = request.options.flag("force"), not request.options.flag("no-prune")
+    return image_removal(request.names, snapshot, force=force, prune_parents=prune_parents)
 
 
-def _together(request: ImageRemove, image: Image) -> bool:
-    """Tells whether all names of an image are removed at once."""
-    return set(image.tags) <= {with_tag(name) for name in request.names}
+def _losing_names(removal: ImageRemoval, snapshot: Snapshot) -> list[Image]:
+    """The images that lose a name and stay."""
+    return [
+        image
+        for image in own_images(snapshot)
+        if image not in removal.deleted and (image.image_id in removal.kept or set(image.tags) & set(removal.untagged))
+    ]
+
+
+def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
+    """The sentence on disk space. It gives an upper limit: listings do not tell which layers images share."""
+    images = {image.image_id: image for image in own_images(snapshot)}
+    deleted_ids = {image.image_id for image in deleted}
+    bases = {id for image in images.values() if image.image_id not in deleted_ids for id in image.ancestors}
+    total = 0
+    for image in deleted:
+        if image.image_id not in bases and not any(held_by(image, snapshot)):
+            inherited = next((images[id].size for id in image.ancestors if id in images), 0)
+            total += image.size - inherited if inherited <= image.size else image.size
+    if not total:
+        return "Frees next to no space: other images or containers keep the layers."
+    return f"Frees at most {size(total)}: layers that other images share stay."
 
 
 def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    lines, danger = [], Danger.NONE
-    for text in request.names:
-        image = find_image(snapshot, text)
-        if image is None:
-            danger = Danger.LOSES
-        elif _loses_only_a_name(image, text) and not _together(request, image):
-            rest = [one for one in image.tags if one != with_tag(text)]
-            lines.append(f"The image stays as {listing(rest)}: only the name {with_tag(text)} goes.")
+    title = f"Remove image {listing(request.names)}{on_node(snapshot)}"
+    removal, lines = _removal(request, snapshot), []
+    for image in _losing_names(removal, snapshot):
+        lost = listing([name for name in image.tags if name in removal.untagged]) or image.name
+        if reason := removal.kept.get(image.image_id):
+            lines.append(f"Only the name {lost} goes, and no space is freed: the image {reason}.")
         else:
-            services = [service.name for service in relations(snapshot).users(image.key).services]
-            used = f"{listing(services)} would pull it again" if services else "no service uses it"
-            free = f"{size(image.size)} become free, less what other images share"
-            lines.append(f"{text}: {used}; {free}.")
-            if len(image.tags) > 1:
-                lines.append(f"docker rmi {image.tags[-1]} would take that name alone.")
-            if not image.digests:
-                why = "was built or loaded here" if image.tags else "has no name any more"
-                lines.append(f"It {why}, so it may be in no registry.")
-            danger = max(danger, Danger.STOPS if image.digests else Danger.LOSES)
-    return Story(f"Remove image {listing(request.names)}{on_node(snapshot)}", tuple(dict.fromkeys(lines)), danger)
+            rest = [name for name in image.tags if name not in removal.untagged] or image.digests
+            lines.append(f"The image stays as {listing(rest)}: only the name {lost} goes.")
+    listed = [image for image in removal.deleted if image.id in snapshot.images]
+    back = rolled_back_to(snapshot)
+    for image in listed:
+        lines.append(f"Removes {image.name}: {needed(image, snapshot, back) or 'no service uses it'}.")
+        if len(image.tags) > 1:
+            lines.append(f"docker rmi {image.tags[-1]} would take that name alone.")
+        if not can_be_pulled(image, snapshot):
+            lines.append(_no_registry(image))
+    if intermediate := len(removal.deleted) - len(listed):
+        lines.append(f"Also removes {plural(intermediate, 'untagged parent image')}.")
+    if listed:
+        lines.append(_freed(listed, snapshot))
+    danger = Danger.STOPS if listed or removal.kept else Danger.NONE
+    if NO_SUCH_IMAGE in removal.refused.values() or not all(can_be_pulled(image, snapshot) for image in listed):
+        danger = Danger.LOSES
+    return Story(title, tuple(dict.fromkeys(lines)), danger)
+
+
+def _no_registry(image: Image) -> str:
+    if image.digests:
+        return "This engine does not tell whether it was pulled or built here, so it may be in no registry."
+    return f"It {'was built or loaded here' if image.tags else 'has no name any more'}, so it may be in no registry."
 
 
 def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    image = find_image(snapshot, request.names[0])
-    if image is None or (not _together(request, image) and len(request.names) > 1):
+    removal = _removal(request, snapshot)
+    staying = _losing_names(removal, snapshot)
+    deleted = [image for image in removal.deleted if image.id in snapshot.images]
+    if not deleted and not staying:
+        return Undo()
+    if not deleted:
+        if len(removal.untagged) == len(staying) == 1 and "@" not in removal.untagged[0]:
+            return Undo(ImageTag(source=staying[0].image_id, target=removal.untagged[0]))
+        return Undo(note="none in one command: docker tag gives a name back")
+    if staying or len(deleted) > 1:
         return Undo(note="none: each has to be pulled or built again")
-    if _loses_only_a_name(image, request.names[0]) and not _together(request, image):
-        return Undo(ImageTag(source=image.image_id, target=with_tag(request.names[0])))
-    if not image.digests:
-        return Undo(note="none: it has to be built or loaded again")
-    return Undo(ImagePull(name=image.name), "as the registry has it then")
+    source = pull_reference(deleted[0], snapshot)
+    if not source:
+        return Undo(note="none: it has to be built or loaded again, unless a registry has it")
+    others = [name for name in deleted[0].tags if name != source]
+    without = f", without the name {listing(others)}" if others else ""
+    return Undo(ImagePull(name=source), f"as the registry has it then{without}")
 
 
 def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    for text in request.names:
-        image = find_image(snapshot, text)
-        if image is None:
-            if (Kind.IMAGE, snapshot.node_id) in snapshot.listed_on and not request.options.flag("force"):
+    force = request.options.flag("force")
+    forced = image_removal(request.names, snapshot, force=True)
+    for text, reason in _removal(request, snapshot).refused.items():
+        if reason == NO_SUCH_IMAGE:
+            if (Kind.IMAGE, snapshot.node_id) in snapshot.listed_on and not force:
                 yield error(f"No such image{on_node(snapshot)}: {text}", "IMAGE")
             continue
-        if _loses_only_a_name(image, text) and not _together(request, image):
-            continue
-        running, stopped = held_by(image, snapshot)
-        if running:
-            yield error(f"{text} is used by {running}.", "IMAGE", "remove the containers first")
-        elif stopped and not request.options.flag("force"):
-            yield error(f"{text} is used by {stopped}, stopped.", "IMAGE", "remove them, or add --force")
-
-
-def held_by(thing: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
-    """The names of the running containers, and of the stopped ones, that have an image or a volume."""
-    known = relations(snapshot)
-    running, stopped = list[str](), list[str]()
-    for box in known.users(thing.key).containers:
-        task = snapshot.tasks.get(box.task_id)
-        unnamed = box.name.rpartition(".")[0] if box.task_id else box.name
-        name = known.task_name(task) if task is not None else unnamed
-        (running if box.state in RUNNING else stopped).append(name)
-    return listing(running), listing(stopped)
+        # With --force a name can be taken from an image in use, but that removes nothing.
+        helps = text not in forced.refused and not forced.kept
+        yield error(f"{text} {reason}.", "IMAGE", "remove them, or add --force" if helps else "remove them first")
 
 
 def _containers(image: Image, snapshot: Snapshot) -> tuple[Container, ...]:
@@ -165,10 +199,7 @@ def pruned(request: ImagePrune, snapshot: Snapshot) -> tuple[Image, ...]:
 
 def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     gone = pruned(request, snapshot)
-    whole = size(sum(image.size for image in gone))
-    lines = (
-        [f"Frees {whole}, less what other images share: :df counts without that."] if gone else ["Nothing to remove."]
-    )
+    lines = [_freed(gone, snapshot) if gone else "Nothing to remove."]
     lines += [f"Removes {image.name} ({size(image.size)})." for image in gone]
     if request.options.flag("all"):
         back = rolled_back_to(snapshot)

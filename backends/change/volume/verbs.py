@@ -11,7 +11,8 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
 from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.diagnostic import Diagnostic, error, warning
-from backends.change.image.plan import held_by, on_node
+from backends.change.image.plan import on_node
+from backends.change.image.removal import held_by
 from backends.change.names import find_volume, node_of, not_found
 from backends.change.pruning import PRUNE, each, passes, prunes
 from backends.change.request import ManyNamed, Request

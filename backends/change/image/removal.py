@@ -1,0 +1,229 @@
+"""What ``DELETE /images/…`` does in the classic image store and in containerd's; what can be pulled again. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from backends.change.cli.image_reference import with_tag
+from backends.model import RUNNING, Image, Snapshot, Volume
+from backends.state.relations import relations
+from backends.state.wording import listing
+
+NO_SUCH_IMAGE = "does not exist"
+
+
+@dataclass(frozen=True, slots=True)
+class ImageRemoval:
+    """The effect of removing some references, in order."""
+
+    untagged: tuple[str, ...]
+    """Names that go, as in ``Image.tags``."""
+    deleted: tuple[Image, ...]
+    """Images that go. An intermediate image, which no snapshot lists, has only its ID and node."""
+    refused: Mapping[str, str]
+    """Why the engine refuses a reference, as the rest of a sentence that begins with it."""
+    kept: Mapping[str, str]
+    """Why an image stays although it loses its last name, by image ID."""
+
+
+def image_removal(
+    references: Sequence[str], snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True
+) -> ImageRemoval:
+    """Predicts one ``DELETE /images/…`` for each reference on the snapshot's own node. A refusal does not stop the
+    references after it."""
+    store = ImageStore(snapshot, force=force, prune_parents=prune_parents)
+    refused = {reference: reason for reference in references if (reason := store.remove(reference))}
+    return ImageRemoval(tuple(store.untagged), tuple(store.deleted), refused, store.kept)
+
+
+def can_be_pulled(image: Image, snapshot: Snapshot) -> bool:
+    """True only on evidence that a registry has, or had, this image."""
+    return bool(pull_reference(image, snapshot))
+
+
+def pull_reference(image: Image, snapshot: Snapshot) -> str:
+    """The name under which a registry is known to have had an image: a tag if possible. Empty without evidence."""
+    # The containerd store gives every named image a digest, which is its ID. That says nothing about a registry.
+    proven = [digest for digest in image.digests if _digest(digest) != image.image_id]
+    proven += [name for name in image.tags if "@" in name]
+    if not proven:
+        specs = (name for service in snapshot.services.values() for name in (service.image, service.previous_image))
+        proven = [name for name in specs if _digest(name) == image.image_id]
+    repositories = set(map(repository, proven))
+    return next((tag for tag in image.tags if repository(tag) in repositories), proven[0] if proven else "")
+
+
+def own_images(snapshot: Snapshot) -> list[Image]:
+    """The images of the snapshot's own node."""
+    return [image for image in snapshot.images.values() if image.node_id in ("", snapshot.node_id)]
+
+
+def uses_containerd(snapshot: Snapshot) -> bool:
+    """True where the snapshot's own engine has the containerd image store."""
+    return snapshot.engine is not None and snapshot.engine.containerd_store
+
+
+def held_by(thing: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
+    """The names of the running containers, and of the stopped ones, that have an image or a volume."""
+    index = relations(snapshot)
+    if isinstance(thing, Image):
+        users = tuple(box for box in index.containers_on(thing.node_id) if box.image_id == thing.image_id)
+    else:
+        users = index.users(thing.key).containers
+    running, stopped = list[str](), list[str]()
+    for box in users:
+        task = snapshot.tasks.get(box.task_id)
+        unnamed = box.name.rpartition(".")[0] if box.task_id else box.name
+        name = index.task_name(task) if task is not None else unnamed
+        (running if box.state in RUNNING else stopped).append(name)
+    return listing(running), listing(stopped)
+
+
+def repository(reference: str) -> str:
+    """A reference without its tag and digest."""
+    name = reference.partition("@")[0]
+    return name.removesuffix(f":{_tag(name)}")
+
+
+def _tag(reference: str) -> str:
+    return reference.partition("@")[0].rpartition("/")[2].partition(":")[2]
+
+
+def _digest(reference: str) -> str:
+    return reference.partition("@")[2]
+
+
+class ImageStore:
+    """The images of one engine while references are removed from it."""
+
+    def __init__(self, snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True) -> None:
+        self._snapshot, self._force, self._prune_parents = snapshot, force, prune_parents
+        self._containerd = uses_containerd(snapshot)
+        self._images = {image.image_id: image for image in own_images(snapshot)}
+        self._parents: dict[str, str] = {}
+        for image in list(self._images.values()):
+            for child, parent in pairwise((image.image_id, *image.ancestors)):
+                self._parents[child] = parent
+                self._images.setdefault(parent, Image(image_id=parent, node_id=image.node_id))
+        #: The references that each image still has. The digests of the containerd store are derived, not stored.
+        self.names = {
+            id: [*image.tags, *(() if self._containerd else image.digests)] for id, image in self._images.items()
+        }
+        self.untagged: list[str] = []
+        self.deleted: list[Image] = []
+        self.kept: dict[str, str] = {}
+
+    def remove(self, reference: str) -> str:
+        """Removes a name or an ID; returns why the engine refuses, or nothing."""
+        image_id, name = self.resolve(reference)
+        if not image_id:
+            return NO_SUCH_IMAGE
+        return self._in_containerd(image_id, name) if self._containerd else self._in_classic(image_id, name)
+
+    def resolve(self, reference: str) -> tuple[str, str]:
+        """(image ID, name as the engine reads it). The name is empty for an ID; both are empty for no image."""
+        name = with_tag(reference)
+        digest = _digest(name)
+        if digest and not self._containerd:
+            name = f"{repository(name)}@{digest}"
+        for image_id, names in self.names.items():
+            if name in names or (digest == image_id and self._same_references(name, names)):
+                return image_id, name
+        prefix = f"sha256:{reference.removeprefix('sha256:')}"
+        matches = [image_id for image_id in self.names if image_id.startswith(prefix)]
+        return (matches[0] if len(matches) == 1 else ""), ""
+
+    def _in_classic(self, image_id: str, name: str) -> str:
+        names = self.names[image_id]
+        tags = [other for other in names if "@" not in other]
+        single = len(tags) <= 1 and len(set(map(repository, names))) <= 1
+        if not name:
+            reason = self._in_use(image_id, self._force) or self._has_children(image_id)
+            if reason or not (single or self._force):
+                return reason or self._has_several_names(image_id)
+            self._untag(image_id, names)
+        else:
+            if single and not self._force and (reason := self._in_use(image_id)):
+                return reason
+            self._untag(image_id, [name])
+            # The digests of a repository go with its last tag.
+            siblings = [other for other in names if repository(other) == repository(name)]
+            if "@" not in name and all("@" in other for other in siblings):
+                self._untag(image_id, siblings)
+            if names:
+                return ""
+            if reason := self._in_use(image_id, self._force) or self._has_children(image_id):
+                self.kept[image_id] = reason
+                return ""
+        self._delete(image_id)
+        for parent in self._unnamed_parents(image_id):
+            if self._has_children(parent):
+                break
+            self._delete(parent)
+        return ""
+
+    def _in_containerd(self, image_id: str, name: str) -> str:
+        names = self.names[image_id]
+        same = self._same_references(name or next(iter(names), ""), names)
+        if name and len(same) < len(names):
+            self._untag(image_id, same)
+            return ""
+        if name in names and self._force and (reason := self._in_use(image_id)):
+            self._untag(image_id, [name])
+            self.kept |= {} if names else {image_id: reason}
+            return ""
+        if reason := self._in_use(image_id, self._force):
+            return reason
+        if len(same) < len(names) and not self._force:
+            return self._has_several_names(image_id)
+        count = len(names)
+        self._untag(image_id, names)
+        if count == 1 and name and not self._force and (reason := self._has_children(image_id)):
+            self.kept[image_id] = reason
+        else:
+            self._delete(image_id)
+        for parent in self._unnamed_parents(image_id) if count <= 1 else ():
+            self._delete(parent)
+        return ""
+
+    @staticmethod
+    def _same_references(name: str, names: Sequence[str]) -> list[str]:
+        """The names that the containerd store removes together with this one."""
+        siblings = [other for other in names if repository(other) == repository(name)]
+        if not _tag(name) or all(_tag(other) in ("", _tag(name)) for other in siblings):
+            return siblings
+        return [other for other in siblings if _tag(other) == _tag(name)]
+
+    def _unnamed_parents(self, image_id: str) -> Iterable[str]:
+        while self._prune_parents and (image_id := self._parents.get(image_id, "")) in self.names:
+            if self.names[image_id] or self._in_use(image_id):
+                return
+            yield image_id
+
+    def _in_use(self, image_id: str, only_running: bool = False) -> str:
+        running, stopped = held_by(self._images[image_id], self._snapshot)
+        if running:
+            return f"is used by {running}"
+        return f"is used by {stopped}, stopped" if stopped and not only_running else ""
+
+    def _has_children(self, image_id: str) -> str:
+        if not any(parent == image_id and child in self.names for child, parent in self._parents.items()):
+            return ""
+        built_on_it = (self._images[id] for id in self.names if image_id in self._images[id].ancestors)
+        return f"is the base of {listing([image.name for image in built_on_it]) or 'other images'}"
+
+    def _has_several_names(self, image_id: str) -> str:
+        return f"has several names: {listing(self.names[image_id])}"
+
+    def _untag(self, image_id: str, names: Iterable[str]) -> None:
+        for name in list(names):
+            self.names[image_id].remove(name)
+            if name in self._images[image_id].tags:
+                self.untagged.append(name)
+
+    def _delete(self, image_id: str) -> None:
+        del self.names[image_id]
+        self.kept.pop(image_id, None)
+        self.deleted.append(self._images[image_id])
