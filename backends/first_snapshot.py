@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable
 
-from backends.engine.answers import api_version, listed
+from backends.engine.answers import listed
+from backends.engine.front import api_version
 from backends.engine.listings import INFO, LISTINGS, SWARM, VERSION
 from backends.engine.prefetch import Prefetch
 from backends.errors import BackendError

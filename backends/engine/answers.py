@@ -26,8 +26,6 @@ from backends.wire import decode
 if TYPE_CHECKING:
     from backends.api import Json
 
-#: Oldest API version that ``docker.APIClient`` of version 7 speaks.
-_OLDEST = (1, 24)
 _JSON_TYPES = ("application/json", "application/x-ndjson", "application/json-seq")
 
 
@@ -109,18 +107,6 @@ def json_or_text(answer: Answer) -> Json:
         if len(lines) < 2:
             raise
         return [plain_json(line) for line in lines]
-
-
-def api_version(body: bytes) -> str:
-    """Returns the highest API version in an answer to ``GET /version``. Raises ``BadAnswer``, and ``Unsupported`` for
-    engines older than the SDK can speak with."""
-    answer = plain_json(body)
-    version = answer.get("ApiVersion") if isinstance(answer, dict) else None
-    if not isinstance(version, str) or not re.fullmatch(r"\d{1,4}\.\d{1,4}", version):
-        raise BadAnswer("This is not a Docker engine: it reports no API version.", original=str(answer)[:400])
-    if tuple(int(part) for part in version.split(".")) < _OLDEST:
-        raise Unsupported(f"The engine speaks API {version} only; at least 1.24 is needed.")
-    return version
 
 
 #: gRPC's wrapping of swarmkit's messages.

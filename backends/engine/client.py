@@ -32,7 +32,7 @@ from backends.api import (
 from backends.engine import answers, listings, paths
 from backends.engine.answers import Answer, offset
 from backends.engine.counter import Counter
-from backends.engine.front import Front, front_of
+from backends.engine.front import Front, api_version, front_of
 from backends.engine.limits import Timeouts
 from backends.engine.pool import CallPool
 from backends.engine.prefetch import REST, Prefetch
@@ -163,7 +163,7 @@ class SdkEngine:
             if session is not None:
                 session.close()
         body = await self._fetch(listings.VERSION, self._timeouts.read, bytes, prefix=False)
-        self._api_version, self._version_body = answers.api_version(body), body
+        self._api_version, self._version_body = api_version(body), body
 
     async def info(self) -> EngineInfo:
         """Fetches the engine's info; its version is as of ``connect``."""

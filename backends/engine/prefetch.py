@@ -14,7 +14,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from backends.engine.chunks import Chunked
-from backends.engine.front import Front, front_of
+from backends.engine.front import HIGHEST_API, Front, front_of, is_too_new
+from backends.engine.listings import VERSION
 from backends.errors import BadAnswer
 
 _CHUNK = 1024 * 1024
@@ -94,20 +95,28 @@ class Prefetch:
 
 
 def prefetch(socket_path: str, paths: Sequence[str], timeout: float = 10.0) -> Prefetch:
-    """Requests ``paths`` (unversioned, e.g. ``/containers/json?all=true``) at once, one daemon thread each."""
+    """Requests ``paths`` (unversioned, e.g. ``/containers/json?all=true``) at once, one daemon thread each. Where the
+    response to ``/version`` shows an engine that is newer than we support, the others are repeated with our version."""
     answers = {path: _Pending() for path in paths}
     front = front_of(f"unix://{socket_path}")
     for path, answer in answers.items():
-        threading.Thread(
-            target=_fetch, args=(socket_path, front, path, timeout, answer), name=f"prefetch {path}", daemon=True
-        ).start()
+        version = None if path == VERSION else answers.get(VERSION)
+        arguments = (socket_path, front, path, timeout, answer, version)
+        threading.Thread(target=_fetch, args=arguments, name=f"prefetch {path}", daemon=True).start()
     return Prefetch(socket_path, answers)
 
 
-def _fetch(socket_path: str, front: Front, path: str, timeout: float, answer: _Pending) -> None:
+def _fetch(
+    socket_path: str, front: Front, path: str, timeout: float, answer: _Pending, version: _Pending | None
+) -> None:
     try:
-        answer.body = get(socket_path, front, path, timeout)
-        answer.arrived = time.monotonic()
+        body, arrived = get(socket_path, front, path, timeout), time.monotonic()
+        if version is not None:
+            if not version.done.wait(timeout) or version.body is None:
+                return  # the response may be in a format that we do not know
+            if is_too_new(version.body):
+                body, arrived = get(socket_path, front, f"/v{HIGHEST_API}{path}", timeout), time.monotonic()
+        answer.body, answer.arrived = body, arrived
     except (OSError, ValueError):
         pass  # the regular client asks again and reports the reason
     finally:

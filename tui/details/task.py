@@ -153,6 +153,7 @@ _MEANINGS: tuple[tuple[str, str], ...] = (
     ("No such image", "The node could not pull the image: wrong name, no access, or registry unreachable."),
     ("pull access denied", "The registry has no such image, or requires a login."),
     ("manifest unknown", "The registry has no such tag."),
+    ("failed to resolve reference", "The node could not pull the image: wrong name or tag, or registry unreachable."),
     ("no suitable node", "No node meets all requirements of the scheduler."),
     ("bind source path does not exist", "The directory to mount does not exist on that node."),
     ("address already in use", "Another program on that node uses the port."),

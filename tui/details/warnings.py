@@ -86,10 +86,12 @@ def unusual(engine: EngineInfo) -> tuple[Unusual, ...]:
         means, end = next(((m, e) for piece, m, e in _KNOWN if piece.lower() in what.lower()), ("", ""))
         found.append(Unusual(what, means, end))
         said += what.lower() + "\n"
+    # From API 1.48 on the engine loads the module on demand, and these two fields are always false or absent.
+    on_demand = bool(engine.api_version) and _number(engine.api_version) >= (1, 48)
     for piece, holds, known in (
         ("ipv4 forwarding", engine.ipv4_forwarding, "IPv4 forwarding is disabled"),
-        ("bridge-nf-call-iptables", engine.bridge_nf_iptables, "bridge-nf-call-iptables is disabled"),
-        ("bridge-nf-call-ip6tables", engine.bridge_nf_ip6tables, "bridge-nf-call-ip6tables is disabled"),
+        ("bridge-nf-call-iptables", on_demand or engine.bridge_nf_iptables, "bridge-nf-call-iptables is disabled"),
+        ("bridge-nf-call-ip6tables", on_demand or engine.bridge_nf_ip6tables, "bridge-nf-call-ip6tables is disabled"),
         ("memory limit", engine.memory_limit, "No memory limit support"),
         ("swap limit", engine.swap_limit, "No swap limit support"),
         ("pids limit", engine.pids_limit, "No pids limit support"),

@@ -7,15 +7,21 @@ import re
 from backends.change.diagnostic import Diagnostic, error
 from backends.errors import BackendError, Unreachable
 
+_NAME_OR_LOGIN = "check the image's name; for a private one, docker login first"
+_TAG = "a tag that the registry has"
 #: (what the engine says, the flag or argument, our sentence or empty for the engine's, what would be right).
-#: Texts are those of engines 20.10 to 28.5.
+#: Texts are those of engines 20.10 to 29.7.
 _TABLE: tuple[tuple[str, str, str, str], ...] = (
     (r"name conflicts with an existing object: (\w+) (?P<name>\S+) already exists", "name", "", "another name"),
     (r"network with name (?P<name>\S+) already exists", "NETWORK", "", "another name"),
     (r"name must be valid as a DNS name component|name must be 63 characters", "name", "", "letters, digits and -"),
     (r"container name \S+ is already in use", "name", "", "another name"),
     (r"port is already allocated|failed to bind host port", "publish", "", "another port"),
-    (r"pull access denied|manifest \S+ not found|manifest unknown|No such image", "IMAGE", "", ""),
+    (r"pull access denied|failed to resolve reference.*(?:authoriz|forbidden)", "IMAGE", "", _NAME_OR_LOGIN),
+    (r"manifest \S+ not found|manifest unknown|failed to resolve reference.*: not found", "IMAGE", "", _TAG),
+    (r"no match(?:ing manifest)? for", "platform", "", "a platform that the image was built for"),
+    (r"failed to resolve reference|Get \"?https?://\S+/v2/", "IMAGE", "", "a registry that this node can reach"),
+    (r"No such image", "IMAGE", "", ""),
     (r"executable file not found", "COMMAND", "", "a command that the image has"),
     (r"is not a valid repository/tag", "IMAGE", "", "lower case, such as nginx:1.27"),
     (r"port '(?P<port>\d+)' is already in use by service '(?P<name>[^']+)'", "publish", "", "another port"),
@@ -36,6 +42,7 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
     (r"expanding mounts failed", "mount", "", "{{.Service.Name}} and its like"),
     (r"constraint expected one operator", "constraint", "", "such as node.role==worker"),
     (r"invalid memory value", "limit-memory", "", "4m or more"),
+    (r"memory swap provided, but no memory-limit", "memory-swap", "", "add --limit-memory"),
     (r"invalid cpu value", "limit-cpu", "", "0.001 or more"),
     (r"Jobs may not have an update config", "update-parallelism", "", "leave the update flags out"),
     (r"Pool overlaps with other one", "subnet", "The subnet overlaps another network of this node.", "a free subnet"),
@@ -123,7 +130,19 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
     (r"node (?P<name>\S+) not found", "NODE", "", "the name of a node"),
     (r"already exists in network|Address already in use", "ip", "", "another address"),
     (
-        r"user specified IP address is supported",
+        r"user[- ]specified IP address is supported on user[- ]defined networks only",
+        "ip",
+        "An address cannot be chosen on the default networks.",
+        "leave it out, or use a network created with a --subnet",
+    ),
+    (
+        r"no configured subnet|not belong to any of this network's subnets",
+        "ip",
+        "",
+        "an address in the network's subnet",
+    ),
+    (
+        r"user[- ]specified IP address is supported",
         "ip",
         "An address can only be chosen on networks created with a --subnet.",
         "leave it out",
