@@ -11,7 +11,7 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.api import Cluster, Json
-from backends.change.image.plan import needed, rolled_back_to
+from backends.change.image.prune import needed, service_images
 from backends.change.spec import nested
 from backends.errors import BackendError
 from backends.model import RUNNING, Image, Key, Kind, Node, Snapshot, Volume
@@ -134,11 +134,10 @@ def _images(items: _Items, boxes: _Items, snapshot: Snapshot, node_id: str) -> I
         if (id := str(item.get("Id", "")))
     }
     shared = {str(item.get("Id")): max(0, int(item.get("SharedSize") or 0)) for item in items}
-    known = replace(snapshot, images=MappingProxyType({image.id: image for image in images.values()}))
-    back = rolled_back_to(snapshot)
+    specs = service_images(snapshot)
     for id, image in images.items():
         held = id in used
-        stays = "" if held else needed(image, known, back)
+        stays = "" if held else needed(image, specs)
         frees = None if held or stays else image.size - shared[id]
         yield Taken(f"image {image.name}", image.size, listing(used.get(id, ())), frees, stays)
 

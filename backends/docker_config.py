@@ -39,6 +39,8 @@ class DockerConfig:
     """``credHelpers``: the same by registry."""
     proxies: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Variables that new containers get of ``proxies.default``: ``HTTP_PROXY``."""
+    prune_filters: tuple[str, ...] = ()
+    """``pruneFilters``, which every ``docker … prune`` adds to its own: ``label!=keep``."""
     problem: str = ""
 
 
@@ -68,6 +70,7 @@ def load(env: Mapping[str, str], home: Path) -> DockerConfig:
         store=found.text("credsStore"),
         helpers=found.texts("credHelpers"),
         proxies=found.proxies(),
+        prune_filters=found.strings("pruneFilters"),
         problem=" ".join(problems),
     )
 
@@ -90,6 +93,13 @@ class _Found:
         for odd in [key for key, inner in found.items() if not isinstance(inner, (str, NoneType))]:
             self._odd(f"{odd} of {name}", "a text")
         return {key: inner for key, inner in found.items() if isinstance(inner, str)}
+
+    def strings(self, name: str) -> tuple[str, ...]:
+        values = self._values.get(name.lower(), [])
+        if not isinstance(values, list):
+            self._odd(name, "a list")
+            return ()
+        return tuple(text for text in values if isinstance(text, str))
 
     def proxies(self) -> dict[str, str]:
         try:

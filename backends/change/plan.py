@@ -113,7 +113,12 @@ async def plan(
 ) -> Plan | tuple[FlagError, ...]:
     """The plan of a request, look-ups made; changes nothing. Errors are what the CLI would refuse before sending.
     Raises ``backends.errors`` where the engine cannot be asked."""
-    around = around or Surroundings()
+    around, complete = around or Surroundings(), verb_of(request).complete
+    if complete is not None:
+        try:
+            request, snapshot = await complete(request, snapshot, lookup, around)
+        except BadCommand as refused:
+            return refused.errors
     compiled = await compile_request(request, lookup, around)
     if not isinstance(compiled, Compiled):
         return compiled

@@ -1,18 +1,26 @@
-"""Filters of ``docker … prune``."""
+"""Filters of ``docker … prune``, read as the CLI and the engine read them. In doubt an object stays."""
 
 from __future__ import annotations
 
+import math
 import re
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+from typing import Any, ClassVar, TypeVar
 
+from backends import docker_config, folders
 from backends.change.cli import value_types as types
+from backends.change.cli.flag_error import BadCommand, meant, refuse
 from backends.change.cli.flags import Flag, FlagTable, Section
 from backends.change.cli.numbers import parse_duration
 from backends.change.cli.surroundings import Surroundings
+from backends.change.diagnostic import Diagnostic, error
 from backends.change.request import Request
-from backends.change.steps import ApiCall, Recorder, filters, image_segments, query
-from backends.model import Snapshot
+from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
+from backends.change.verb import CheckContext
+from backends.model import Container, Image, Network, Snapshot, Volume
 
 PRUNE = FlagTable(
     (
@@ -20,23 +28,144 @@ PRUNE = FlagTable(
         Flag("force", types.BOOL, "Do not prompt for confirmation", Section.SENDING, short="f"),
     )
 )
+_OPPOSITE = {"label": "label!", "label!": "label"}
+_DATE = re.compile(r"\d{4}-\d\d-\d\d(?:T\d\d(?::\d\d(?::\d\d(?:\.\d+)?)?)?)?(?P<zone>Z|[+-]\d\d:\d\d)?", re.ASCII)
+_UNIX_TIME = re.compile(r"\+?\d{1,18}(?:\.\d{1,18})?", re.ASCII)
+
+Filters = Mapping[str, Sequence[str]]
+"""The distinct values of each filter."""
 
 
-def prune_query(request: Request, **more: str) -> str:
+class Prune(Request):
+    """A ``docker … prune``."""
+
+    flags = PRUNE
+    accepted: ClassVar[tuple[str, ...]] = ("label", "label!", "until")
+    """The filters that the engine takes."""
+
+    @property
+    def filters(self) -> Filters:
+        """The values of ``--filter``."""
+        given: dict[str, list[str]] = {}
+        for name, value in dict.fromkeys(map(types.FILTER.parse, filter(None, self.options.values("filter")))):
+            given.setdefault(name, []).append(value)
+        return given
+
+    def validate(self, snapshot: Snapshot) -> PruneFilter:
+        """Reads the filters. Raises ``BadCommand`` for what the engine refuses."""
+        given = self.filters
+        for name in given:
+            if name not in self.accepted:
+                raise refuse(f"invalid filter '{name}'", "filter", meant(name, self.accepted))
+        if len(given.get("until", ())) > 1:
+            raise refuse("more than one until filter specified", "filter", "give one of them")
+        until = _until(given["until"][0], snapshot) if "until" in given else None
+        return PruneFilter(given.get("label", ()), given.get("label!", ()), until)
+
+
+P = TypeVar("P", bound=Prune)
+
+
+@dataclass(frozen=True, slots=True)
+class PruneFilter:
+    """What an object must be like to be pruned."""
+
+    labels: Sequence[str] = ()
+    """It has all of these: ``KEY`` or ``KEY=VALUE``."""
+    without: Sequence[str] = ()
+    """It has none of these. The engine mostly keeps only what has them all, which few expect."""
+    until: float | None = None
+    """It was created up to then, by the engine's clock."""
+
+    def matches(self, thing: Container | Image | Network | Volume) -> bool:
+        """True where the filters let an object go."""
+        if self.until is not None:
+            # Containers and images are listed with whole seconds, cut off.
+            slack = 1 if isinstance(thing, Container | Image) else 0
+            if thing.created is None or thing.created + slack > self.until:
+                return False
+        wanted = all(_has_label(thing.labels, label) for label in self.labels)
+        return wanted and not any(_has_label(thing.labels, label) for label in self.without)
+
+
+def _has_label(labels: Mapping[str, str], label: str) -> bool:
+    key, equals, value = label.partition("=")
+    return key in labels and (not equals or labels[key] == value)
+
+
+def _until(text: str, snapshot: Snapshot) -> float:
+    """Seconds since the epoch. A duration counts back on the engine's clock, and a date is in its time zone."""
+    engine = snapshot.engine
+    if _UNIX_TIME.fullmatch(text):
+        return float(text)
+    try:
+        if date := _DATE.fullmatch(text):
+            zone = date["zone"] or ""
+            local = datetime.fromisoformat(text.removesuffix(zone))
+            if zone:
+                return datetime.fromisoformat(local.isoformat() + zone).timestamp()
+            return local.replace(tzinfo=timezone(timedelta(seconds=engine.utc_offset if engine else 0))).timestamp()
+        ahead = engine.clock.counted if engine is not None and engine.clock is not None else 0.0
+        return math.floor(snapshot.taken + ahead - parse_duration(text) / 1e9)
+    except ValueError:
+        sentence = f'failed to parse value as time or duration: "{text}"'
+        raise refuse(sentence, "filter", "such as until=168h (there are no days) or until=2025-01-31T12:00") from None
+
+
+def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
+    """The test of a request's filters; nothing passes filters that the engine refuses."""
+    try:
+        return request.validate(snapshot).matches
+    except BadCommand:
+        return lambda _: False
+
+
+def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
+    """The engine's refusal of a filter, while the line is typed."""
+    try:
+        request.validate(snapshot)
+    except BadCommand as refused:
+        yield from (error(problem.sentence, problem.flag, problem.instead) for problem in refused.errors)
+
+
+def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
+    """Adds ``pruneFilters`` of the CLI's ``config.json`` as flags, so that the plan shows them. A label that the line
+    names wins over its opposite there. Raises ``BadCommand`` for a filter that the engine would refuse."""
+    config = docker_config.load(environ, Path(folders.home()))
+    for text in config.prune_filters:
+        name, equals, value = text.partition("=")
+        given = request.filters
+        if not equals or value in (*given.get(name, ()), *given.get(_OPPOSITE.get(name, name), ())):
+            continue
+        # Unlike a flag, the file is taken literally: no case is folded and no space is cut.
+        if name not in request.accepted or value != value.strip():
+            raise refuse(f"invalid filter '{text}' in pruneFilters of {config.path}", "filter", "correct it there")
+        values = (*request.options.values("filter"), text)
+        request = replace(request, options=request.options.with_values(request.flags, "filter", values))
+    return request
+
+
+async def complete(request: P, snapshot: Snapshot, lookup: Lookup, around: Surroundings) -> tuple[P, Snapshot]:
+    """``Verb.complete`` of a prune. The engine never sees its filters, so they are refused here."""
+    request = with_default_filters(request, around.environ)
+    request.validate(snapshot)
+    return request, snapshot
+
+
+def prune_query(request: Prune, **more: str) -> str:
     """The filters as the CLI sends them, with ``more`` of its own."""
-    wanted = {name: [value] for name, value in more.items()}
-    for name, value in _filters(request):
-        if name:
-            wanted.setdefault(name, []).append(value)
+    wanted = {name: list(values) for name, values in request.filters.items()}
+    for name, value in more.items():
+        wanted.setdefault(name, []).append(value)
     return query(filters=filters(**wanted)) if wanted else ""
 
 
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
-) -> Callable[[Request, Recorder, Surroundings], Awaitable[None]]:
+) -> Callable[[Prune, Recorder, Surroundings], Awaitable[None]]:
     """Makes the function that notes a prune as the CLI sends it. The steps of ``each`` are sent instead."""
 
-    async def compile(request: Request, recorder: Recorder, around: Surroundings) -> None:
+    async def compile(request: Prune, recorder: Recorder, around: Surroundings) -> None:
         recorder.write("POST", f"/{collection}/prune{prune_query(request, **more(request))}")
 
     return compile
@@ -50,31 +179,3 @@ def each(
     return lambda request, snapshot: tuple(
         ApiCall("DELETE", f"/{collection}/{image_segments(name)}", may_lack=True) for name in names(request, snapshot)
     )
-
-
-def passes(request: Request, labels: Mapping[str, str], created: float | None, now: float) -> bool:
-    """Tells whether the filters let an object through."""
-    for name, wanted in _filters(request):
-        if name == "until" and created is not None:
-            if created > _until(wanted, now):
-                return False
-        elif name in ("label", "label!"):
-            key, given, value = wanted.partition("=")
-            has = key in labels and (not given or labels[key] == value)
-            if has is (name == "label!"):
-                return False
-    return True
-
-
-def _filters(request: Request) -> Sequence[tuple[str, str]]:
-    return [types.FILTER.parse(text) for text in request.options.values("filter")]
-
-
-def _until(text: str, now: float) -> float:
-    """Seconds since the epoch; a duration counts back from now. What cannot be read lets nothing through."""
-    if re.fullmatch(r"\d+(?:\.\d+)?", text):
-        return float(text)
-    try:
-        return now - parse_duration(text) / 1e9
-    except ValueError:
-        return 0.0

@@ -68,6 +68,8 @@ class Verb(Generic[R]):
     """Makes the request that takes it back, by the values that were read for it."""
     needs: frozenset[Kind] = frozenset()
     """Kinds that are listed anew for the plan, beside those of the arguments. Of a service, only its own tasks."""
+    complete: Callable[[R, Snapshot, Lookup, Surroundings], Awaitable[tuple[R, Snapshot]]] | None = None
+    """Adds what the plan needs beyond the line and the listings. Raises ``BadCommand`` and ``backends.errors``."""
     steps: Callable[[R, Snapshot], tuple[ApiCall, ...]] | None = None
     """Replaces what the CLI would send, where that does less than the plan says."""
     goes_on: Callable[[R], bool] = lambda _: False

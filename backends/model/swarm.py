@@ -121,6 +121,8 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     rootless: bool = False
     system_time: float | None = None
     """The engine's clock at the time of its answer."""
+    utc_offset: float = 0.0
+    """Seconds by which the engine's time zone is ahead of UTC."""
     clock: ClockOffset | None = None
     """Offset of that clock from ours; ``None`` if it was not measured."""
     swarm: SwarmMembership = SwarmMembership()

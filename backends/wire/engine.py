@@ -203,5 +203,6 @@ def engine_info(info: bytes, version: bytes) -> EngineInfo:
         firewall=i.FirewallBackend.Driver if i.FirewallBackend else "",
         rootless=any(o.split(",")[0] == "name=rootless" for o in security),
         system_time=rfc3339.parse(i.SystemTime),
+        utc_offset=rfc3339.utc_offset(i.SystemTime),
         swarm=_membership(i.Swarm or _InfoSwarm()),
     )

@@ -19,6 +19,15 @@ def parse(text: str | None) -> float | None:
         return None
 
 
+def utc_offset(text: str) -> float:
+    """The seconds by which the zone of a time is ahead of UTC; 0 where it has none, or cannot be read."""
+    try:
+        offset = datetime.fromisoformat(text).utcoffset()
+    except ValueError:
+        return 0.0
+    return offset.total_seconds() if offset else 0.0
+
+
 def render(seconds: float) -> str:
     """Formats a time as Docker does: UTC, with a fraction and ``Z``."""
     moment = datetime.fromtimestamp(seconds, UTC)

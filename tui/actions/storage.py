@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable
 
-from backends.model import Image, Key, Kind, LinkState, Snapshot
+from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
 from backends.state.relations import relations
 from tui.actions.changing import removal_lines
 from tui.actions.containers import edits
@@ -88,12 +88,15 @@ def _clean(context: ActionContext) -> None:
 
 
 def _is_unused(snapshot: Snapshot, key: Key) -> bool:
-    from backends.change.image.plan import needed, rolled_back_to
+    from backends.change.image.prune import needed, service_images
+    from backends.change.volume.verbs import never_pruned
 
     thing = get(snapshot, key)
     if thing is None or relations(snapshot).users(key):
         return False
-    return not isinstance(thing, Image) or not needed(thing, snapshot, rolled_back_to(snapshot))
+    if isinstance(thing, Volume):
+        return not never_pruned(thing)
+    return not isinstance(thing, Image) or not needed(thing, service_images(snapshot))
 
 
 _NEWER = "Asks the registry whether it has a newer image for the tag in use."

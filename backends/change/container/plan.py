@@ -17,7 +17,7 @@ from backends.change.container.requests import (
 )
 from backends.change.image.plan import on_node
 from backends.change.names import find_container
-from backends.change.pruning import passes
+from backends.change.pruning import matcher
 from backends.change.request import ManyNamed
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled
@@ -179,7 +179,7 @@ def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot
 def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
     """Containers of this node that do not run, and that the filters let through."""
     found = (c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id) and c.state not in RUNNING)
-    return sorted((c for c in found if passes(request, c.labels, c.created, snapshot.taken)), key=lambda c: c.name)
+    return sorted(filter(matcher(request, snapshot), found), key=lambda c: c.name)
 
 
 def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:

@@ -9,8 +9,8 @@ from typing import Self
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
-from backends.change.pruning import PRUNE
-from backends.change.request import ManyNamed, OneNamed, Request
+from backends.change.pruning import Prune
+from backends.change.request import ManyNamed, OneNamed
 
 _basic = partial(Flag, section=Section.BASIC)
 _limit = partial(Flag, section=Section.RESOURCES)
@@ -110,7 +110,5 @@ class ContainerUpdate(ManyNamed):
     )
 
 
-class ContainerPrune(Request):
+class ContainerPrune(Prune):
     """``docker container prune``."""
-
-    flags = PRUNE

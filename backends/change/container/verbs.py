@@ -23,7 +23,7 @@ from backends.change.container.requests import (
 )
 from backends.change.container.run_verbs import NEW
 from backends.change.names import find_container, node_of
-from backends.change.pruning import each, prunes
+from backends.change.pruning import check_filters, complete, each, prunes
 from backends.change.request import Request
 from backends.change.steps import Compiled, Lookup
 from backends.change.story import ANEW, Danger, Undo
@@ -185,6 +185,8 @@ VERBS = (
         plan.prune,
         undo=lambda *_: Undo(note=ANEW),
         needs=frozenset({Kind.CONTAINER}),
+        check=check_filters,
+        complete=complete,
         steps=each("containers", lambda *now: (one.id for one in plan.pruned(*now))),
         alone=True,
         done="pruned",

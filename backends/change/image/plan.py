@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from backends.change.cli.image_reference import registry_of, with_tag
 from backends.change.diagnostic import Diagnostic, error
+from backends.change.image.prune import image_pruning, needed, service_images
 from backends.change.image.removal import (
     NO_SUCH_IMAGE,
     ImageRemoval,
@@ -17,13 +18,11 @@ from backends.change.image.removal import (
 )
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
-from backends.change.pruning import passes
 from backends.change.steps import Compiled
 from backends.change.story import Danger, Story, Undo
 from backends.change.verb import CheckContext
-from backends.model import Container, Image, Kind, Snapshot
-from backends.state.relations import relations
-from backends.state.wording import listing, plural, short_image, size
+from backends.model import Image, Kind, Snapshot
+from backends.state.wording import listing, plural, size
 
 
 def on_node(snapshot: Snapshot) -> str:
@@ -103,9 +102,9 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
             rest = [name for name in image.tags if name not in removal.untagged] or image.digests
             lines.append(f"The image stays as {listing(rest)}: only the name {lost} goes.")
     listed = [image for image in removal.deleted if image.id in snapshot.images]
-    back = rolled_back_to(snapshot)
+    specs = service_images(snapshot)
     for image in listed:
-        lines.append(f"Removes {image.name}: {needed(image, snapshot, back) or 'no service uses it'}.")
+        lines.append(f"Removes {image.name}: {needed(image, specs) or 'no service uses it'}.")
         if len(image.tags) > 1:
             lines.append(f"docker rmi {image.tags[-1]} would take that name alone.")
         if not can_be_pulled(image, snapshot):
@@ -159,56 +158,16 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
         yield error(f"{text} {reason}.", "IMAGE", "remove them, or add --force" if helps else "remove them first")
 
 
-def _containers(image: Image, snapshot: Snapshot) -> tuple[Container, ...]:
-    return relations(snapshot).users(image.key).containers
-
-
-def rolled_back_to(snapshot: Snapshot) -> Mapping[str, tuple[str, ...]]:
-    """The images of previous specs, each with the services whose rollback goes back to it."""
-    found: dict[str, tuple[str, ...]] = {}
-    for service in snapshot.services.values():
-        if service.previous_image:
-            image = short_image(service.previous_image)
-            found[image] = (*found.get(image, ()), service.name)
-    return found
-
-
-def needed(image: Image, snapshot: Snapshot, back: Mapping[str, tuple[str, ...]]) -> str:
-    """Why an image stays although no container has it; empty where it may go. ``back`` are ``rolled_back_to``."""
-    services = [service.name for service in relations(snapshot).users(image.key).services]
-    if services:
-        return f"{listing(services)} {'runs' if len(services) == 1 else 'run'} from it elsewhere, or will"
-    names = [name for tag in image.tags for name in back.get(tag, ())]
-    return f"a rollback of {listing(names)} goes back to it" if names else ""
-
-
-def pruned(request: ImagePrune, snapshot: Snapshot) -> tuple[Image, ...]:
-    """Images of this node that no container has, and that nothing is known to need again; the largest first."""
-    every, back = request.options.flag("all"), rolled_back_to(snapshot)
-    found = [
-        image
-        for image in snapshot.images.values()
-        if image.node_id in ("", snapshot.node_id)
-        and (every or not image.tags)
-        and not _containers(image, snapshot)
-        and not needed(image, snapshot, back)
-        and passes(request, image.labels, image.created, snapshot.taken)
-    ]
-    return tuple(sorted(found, key=lambda image: -image.size))
-
-
 def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    gone = pruned(request, snapshot)
+    pruning = image_pruning(request, snapshot)
+    gone = pruning.removed
     lines = [_freed(gone, snapshot) if gone else "Nothing to remove."]
     lines += [f"Removes {image.name} ({size(image.size)})." for image in gone]
-    if request.options.flag("all"):
-        back = rolled_back_to(snapshot)
-        for image in snapshot.images.values():
-            why = needed(image, snapshot, back) if image.node_id in ("", snapshot.node_id) else ""
-            if why and not _containers(image, snapshot):
-                lines.append(f"Keeps {image.name}: {why}.")
+    lines += [f"Keeps {image.name}: {reason}." for image, reason in pruning.kept]
+    blind = gone and snapshot.in_swarm and Kind.SERVICE not in snapshot.listed
+    know = ("Services cannot be read here, so an image that a rollback needs may be among them.",) if blind else ()
     title = f"Remove {plural(len(gone), 'unused image')}{on_node(snapshot)}"
-    return Story(title, tuple(lines), Danger.LOSES if gone else Danger.NONE)
+    return Story(title, tuple(lines), Danger.LOSES if gone else Danger.NONE, know=know)
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:

@@ -103,9 +103,11 @@ class ImageStore:
         self._containerd = uses_containerd(snapshot)
         self._images = {image.image_id: image for image in own_images(snapshot)}
         self._parents: dict[str, str] = {}
+        self._children: dict[str, set[str]] = {}
         for image in list(self._images.values()):
             for child, parent in pairwise((image.image_id, *image.ancestors)):
                 self._parents[child] = parent
+                self._children.setdefault(parent, set()).add(child)
                 self._images.setdefault(parent, Image(image_id=parent, node_id=image.node_id))
         #: The references that each image still has. The digests of the containerd store are derived, not stored.
         self.names = {
@@ -140,7 +142,7 @@ class ImageStore:
         tags = [other for other in names if "@" not in other]
         single = len(tags) <= 1 and len(set(map(repository, names))) <= 1
         if not name:
-            reason = self._in_use(image_id, self._force) or self._has_children(image_id)
+            reason = self._in_use(image_id, self._force) or self.has_children(image_id)
             if reason or not (single or self._force):
                 return reason or self._has_several_names(image_id)
             self._untag(image_id, names)
@@ -154,12 +156,12 @@ class ImageStore:
                 self._untag(image_id, siblings)
             if names:
                 return ""
-            if reason := self._in_use(image_id, self._force) or self._has_children(image_id):
+            if reason := self._in_use(image_id, self._force) or self.has_children(image_id):
                 self.kept[image_id] = reason
                 return ""
         self._delete(image_id)
         for parent in self._unnamed_parents(image_id):
-            if self._has_children(parent):
+            if self.has_children(parent):
                 break
             self._delete(parent)
         return ""
@@ -180,7 +182,7 @@ class ImageStore:
             return self._has_several_names(image_id)
         count = len(names)
         self._untag(image_id, names)
-        if count == 1 and name and not self._force and (reason := self._has_children(image_id)):
+        if count == 1 and name and not self._force and (reason := self.has_children(image_id)):
             self.kept[image_id] = reason
         else:
             self._delete(image_id)
@@ -208,8 +210,9 @@ class ImageStore:
             return f"is used by {running}"
         return f"is used by {stopped}, stopped" if stopped and not only_running else ""
 
-    def _has_children(self, image_id: str) -> str:
-        if not any(parent == image_id and child in self.names for child, parent in self._parents.items()):
+    def has_children(self, image_id: str) -> str:
+        """Names the images that are built on one, as the rest of a sentence; empty where none is left."""
+        if not any(child in self.names for child in self._children.get(image_id, ())):
             return ""
         built_on_it = (self._images[id] for id in self.names if image_id in self._images[id].ancestors)
         return f"is the base of {listing([image.name for image in built_on_it]) or 'other images'}"

@@ -10,9 +10,10 @@ from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import QUIET, Flag, FlagTable, Section
 from backends.change.cli.image_reference import name_and_tag, reference_error
 from backends.change.cli.surroundings import Surroundings
-from backends.change.pruning import PRUNE, prune_query
+from backends.change.pruning import PRUNE, Prune, PruneFilter, prune_query
 from backends.change.request import ManyNamed, OneNamed, Request
 from backends.change.steps import Recorder, image_segments, query
+from backends.model import Snapshot
 
 #: Seconds that removing gigabytes may take.
 _LONG = 600.0
@@ -57,7 +58,7 @@ class ImageTag(Request):
     target: str
 
 
-class ImagePrune(Request):
+class ImagePrune(Prune):
     """``docker image prune``."""
 
     flags = FlagTable(
@@ -66,6 +67,15 @@ class ImagePrune(Request):
             *PRUNE.values(),
         )
     )
+    accepted = ("dangling", *Prune.accepted)
+
+    def validate(self, snapshot: Snapshot) -> PruneFilter:
+        # The CLI sends a value of its own, which the engine wants no other to contradict.
+        opposite = ("1", "true") if self.options.flag("all") else ("0", "false")
+        for value in self.filters.get("dangling", ()):
+            if value in opposite:
+                raise refuse(f"invalid filter 'dangling={value}'", "filter", "leave it out: --all decides that")
+        return super().validate(snapshot)
 
 
 async def pull(request: ImagePull, recorder: Recorder, around: Surroundings) -> None:
@@ -107,7 +117,7 @@ async def tag(request: ImageTag, recorder: Recorder, around: Surroundings) -> No
     recorder.write("POST", f"/images/{image_segments(request.source)}/tag{query(repo=name, tag=given)}")
 
 
-class BuilderPrune(Request):
+class BuilderPrune(Prune):
     """``docker builder prune``."""
 
     flags = FlagTable(
@@ -116,6 +126,7 @@ class BuilderPrune(Request):
             *PRUNE.values(),
         )
     )
+    accepted = (*Prune.accepted, "unused-for", "id", "parent", "type", "description", "inuse", "shared", "private")
 
 
 async def prune_builds(request: BuilderPrune, recorder: Recorder, around: Surroundings) -> None:

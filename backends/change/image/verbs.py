@@ -7,10 +7,10 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli.flags import Source
-from backends.change.image import plan, requests
+from backends.change.image import plan, prune, requests
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import node_of
-from backends.change.pruning import each, prunes
+from backends.change.pruning import check_filters, complete, prunes
 from backends.change.story import Undo
 from backends.change.verb import Verb
 from backends.model import Kind
@@ -63,7 +63,9 @@ VERBS = (
         prunes("images", lambda request: {"dangling": str(not request.options.flag("all")).lower()}),
         plan.prune,
         undo=lambda *_: Undo(note="none: each has to be pulled or built again"),
-        steps=each("images", lambda *now: (name for one in plan.pruned(*now) for name in one.tags or (one.image_id,))),
+        check=check_filters,
+        complete=prune.complete,
+        steps=prune.steps,
         **_HERE,
         done=lambda _, compiled: f"clean-up: {plural(len(compiled.writes), 'name')} removed",
         since="1.25",
@@ -74,6 +76,8 @@ VERBS = (
         requests.prune_builds,
         plan.prune_builds,
         undo=lambda *_: Undo(note="none: the next build makes it again"),
+        check=check_filters,
+        complete=complete,
         done="cache pruned",
         since="1.39",
         **_HERE,

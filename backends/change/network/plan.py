@@ -20,7 +20,7 @@ from backends.change.network.requests import (
 )
 from backends.change.network.subnets import free, pools, taken
 from backends.change.network.users import GATEWAY, seen_from
-from backends.change.pruning import passes
+from backends.change.pruning import matcher
 from backends.change.steps import Compiled, awaited_id
 from backends.change.story import ANEW, Danger, Story, Undo
 from backends.model import Network, Snapshot
@@ -158,8 +158,7 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
     """Networks that a prune removes: made by people, used by no service and no container, a stopped one included,
     of this node or of the swarm, and let through by the filters."""
     found = (n for n in made(snapshot, _own(snapshot)) if holding(n, snapshot) is None)
-    passing = (network for network in found if passes(request, network.labels, network.created, snapshot.taken))
-    return tuple(sorted(passing, key=lambda network: network.name))
+    return tuple(sorted(filter(matcher(request, snapshot), found), key=lambda network: network.name))
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:

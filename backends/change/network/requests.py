@@ -7,7 +7,7 @@ from functools import partial
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section, Source
-from backends.change.pruning import PRUNE
+from backends.change.pruning import Prune
 from backends.change.request import ManyNamed, OneNamed, Request
 
 _address = partial(Flag, section=Section.ADDRESSES)
@@ -107,7 +107,5 @@ class NetworkRemove(ManyNamed):
     )
 
 
-class NetworkPrune(Request):
+class NetworkPrune(Prune):
     """``docker network prune``."""
-
-    flags = PRUNE

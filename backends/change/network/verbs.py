@@ -13,7 +13,7 @@ from backends.change.network.requests import (
     NetworkRemove,
 )
 from backends.change.network.users import PREDEFINED
-from backends.change.pruning import each, prunes
+from backends.change.pruning import check_filters, complete, each, prunes
 from backends.change.story import ANEW, Undo
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
@@ -114,6 +114,8 @@ VERBS = (
         plan.prune,
         undo=lambda *_: Undo(note=ANEW),
         needs=frozenset({Kind.CONTAINER}),
+        check=check_filters,
+        complete=complete,
         steps=each("networks", lambda *now: (network.id for network in plan.pruned(*now))),
         is_local=lambda *_: True,
         done="pruned",

@@ -8,13 +8,14 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli import value_types as types
+from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
 from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.image.plan import on_node
 from backends.change.image.removal import held_by
 from backends.change.names import find_volume, node_of, not_found
-from backends.change.pruning import PRUNE, each, passes, prunes
+from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, complete, each, matcher, prunes
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
@@ -28,6 +29,8 @@ from backends.state.wording import listing, plural
 _NEEDS = frozenset({Kind.VOLUME, Kind.CONTAINER})
 #: The engine's mark of volumes that it named itself.
 _ANONYMOUS = "com.docker.volume.anonymous"
+#: What Go's ``ParseBool`` takes.
+_TRUE, _FALSE = ("1", "t", "T", "true", "TRUE", "True"), ("0", "f", "F", "false", "FALSE", "False")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,12 +75,23 @@ class VolumeRemove(ManyNamed):
     )
 
 
-class VolumePrune(Request):
+class VolumePrune(Prune):
     """``docker volume prune``."""
 
     flags = FlagTable(
         (Flag("all", types.BOOL, "Remove named volumes too", Section.BASIC, short="a", since="1.42"), *PRUNE.values())
     )
+    accepted = ("all", "label", "label!")
+
+    def validate(self, snapshot: Snapshot) -> PruneFilter:
+        values = self.filters.get("all", ())
+        if values and _prunes_named(snapshot):
+            raise refuse("invalid filter 'all'", "filter", "leave it out: this engine prunes named volumes anyway")
+        if values and self.options.flag("all"):
+            raise refuse("conflicting options: cannot specify both --all and --filter all=1", "filter", "give one")
+        if values and (len(values) > 1 or values[0] not in (*_TRUE, *_FALSE)):
+            raise refuse(f"invalid filter 'all={','.join(values)}'", "filter", "all=true or all=false, once")
+        return super().validate(snapshot)
 
 
 async def _create(request: VolumeCreate, recorder: Recorder, around: Surroundings) -> None:
@@ -144,26 +158,40 @@ def volume_again(volume: Volume, name: str = "") -> VolumeCreate:
     return VolumeCreate(name=name or volume.name, options=OptionSet.of(VolumeCreate.flags, given))
 
 
-def pruned(request: VolumePrune, snapshot: Snapshot) -> tuple[Volume, ...]:
-    """Volumes of this node that no container and no service has; without ``--all`` those without a name of their
-    own."""
-    # Engines before API 1.42 take those with a name too.
-    old = newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else "")
-    every = request.options.flag("all") or old
-    found = [
+def _prunes_named(snapshot: Snapshot) -> bool:
+    """Engines before API 1.42 prune named volumes without being asked to."""
+    return newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else "")
+
+
+def never_pruned(volume: Volume) -> str:
+    """Why docker leaves a volume although nothing uses it, as a sentence part; empty where it does not."""
+    if volume.driver != "local":
+        return f"its driver is {volume.driver}"
+    return "it has driver options" if volume.options else ""
+
+
+def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
+    """Volumes of this node that no container and no service has, and that the flags select."""
+    named = request.options.flag("all") or _prunes_named(snapshot) or request.filters.get("all", [""])[0] in _TRUE
+    unused = (
         volume
         for volume in snapshot.volumes.values()
         if volume.node_id in ("", snapshot.node_id)
-        and (every or _ANONYMOUS in volume.labels)
+        and (named or _ANONYMOUS in volume.labels)
         and not relations(snapshot).users(volume.key)
-        and passes(request, volume.labels, volume.created, snapshot.taken)
-    ]
-    return tuple(sorted(found, key=lambda volume: volume.name))
+    )
+    return sorted(filter(matcher(request, snapshot), unused), key=lambda volume: volume.name)
+
+
+def pruned(request: VolumePrune, snapshot: Snapshot) -> tuple[Volume, ...]:
+    """The volumes that a prune removes."""
+    return tuple(volume for volume in _unused(request, snapshot) if not never_pruned(volume))
 
 
 def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     gone = pruned(request, snapshot)
     lines = [f"Removes {volume.name}, and its data." for volume in gone] or ["Nothing to remove."]
+    lines += [f"Keeps {volume.name}: {why}." for volume in _unused(request, snapshot) if (why := never_pruned(volume))]
     title = f"Remove {plural(len(gone), 'unused volume')}{on_node(snapshot)}"
     return Story(title, tuple(lines), Danger.LOSES if gone else Danger.NONE)
 
@@ -202,6 +230,8 @@ VERBS = (
         prunes("volumes", lambda request: {"all": "true"} if request.options.flag("all") else {}),
         _plan_prune,
         undo=lambda *_: Undo(note="none: the data is gone"),
+        check=check_filters,
+        complete=complete,
         steps=each("volumes", lambda *now: (volume.name for volume in pruned(*now))),
         done=lambda _, compiled: f"clean-up: {len(compiled.writes)} removed",
         since="1.25",

@@ -93,7 +93,7 @@ def test_the_way_back(line: str, back: str) -> None:
         ("image prune --all", ["/images/old:1", "/images/old:x", "/images/sha256:dddd", "/images/built:1"]),
         ("image prune --all --filter label=x", []),
         ("volume prune", ["/volumes/3f0c"]),
-        ("volume prune --all", ["/volumes/3f0c", "/volumes/share", "/volumes/spare"]),
+        ("volume prune --all", ["/volumes/3f0c", "/volumes/spare"]),
     ],
 )
 def test_a_clean_up_goes_by_name_and_leaves_what_is_needed_again(line: str, paths: list[str]) -> None:

@@ -1,0 +1,137 @@
+"""The images that ``docker image prune`` removes, less those that a service or its rollback needs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from types import MappingProxyType
+
+from msgspec.structs import replace as changed
+
+from backends.change import pruning
+from backends.change.cli.image_reference import with_tag
+from backends.change.cli.surroundings import Surroundings
+from backends.change.image.removal import ImageStore, held_by, own_images, repository, uses_containerd
+from backends.change.image.requests import ImagePrune
+from backends.change.spec import nested
+from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
+from backends.model import Image, Snapshot
+from backends.state.wording import listing
+
+ServiceImages = Mapping[str, Sequence[tuple[str, bool]]]
+"""(name of a service, true for its previous spec), by each tag, digest and short ID that names its image."""
+
+_ID = re.compile(r"(?:sha256:)?([0-9a-f]{12,64})")
+
+
+@dataclass(frozen=True, slots=True)
+class ImagePruning:
+    """What a prune does on one node."""
+
+    removed: tuple[Image, ...]
+    """Children before their parents, else the largest first."""
+    references: tuple[str, ...]
+    """What is sent to remove them, in order."""
+    kept: tuple[tuple[Image, str], ...]
+    """Images that the flags select and no container uses, each with the reason why it stays."""
+
+
+def service_images(snapshot: Snapshot) -> ServiceImages:
+    """Indexes the images of all current and previous service specs."""
+    index: dict[str, list[tuple[str, bool]]] = {}
+    for service in snapshot.services.values():
+        for reference, previous in ((service.image, False), (service.previous_image, True)):
+            for key in _keys(reference):
+                index.setdefault(key, []).append((service.name, previous))
+    return index
+
+
+def _keys(reference: str) -> set[str]:
+    """Tag and digest of a reference. A digest is the same in every repository, and the ID in the containerd store."""
+    name, _, digest = with_tag(reference).partition("@")
+    hexadecimal = _ID.fullmatch(digest or reference)
+    return {name, hexadecimal[1][:12] if hexadecimal else digest} - {"", repository(name)}
+
+
+def needed(image: Image, specs: ServiceImages) -> str:
+    """Why an image stays although no container has it; empty where it may go."""
+    keys = {key for reference in (image.image_id, *image.tags, *image.digests) for key in _keys(reference)}
+    users = sorted({user for key in keys for user in specs.get(key, ())})
+    if current := [name for name, previous in users if not previous]:
+        return f"{listing(current)} {'runs' if len(current) == 1 else 'run'} from it elsewhere, or will"
+    return f"a rollback of {listing([name for name, _ in users])} goes back to it" if users else ""
+
+
+def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
+    """Plans a prune. An image goes whole or keeps all its names: the engine also untags images that have to stay."""
+    store = ImageStore(snapshot, prune_parents=_prunes_parents(request, snapshot))
+    specs, mounted = service_images(snapshot), _mounted(snapshot, store)
+    removed, references, kept = list[Image](), list[str](), list[tuple[Image, str]]()
+    for image in sorted(_selected(request, snapshot), key=lambda image: (-len(image.ancestors), -image.size)):
+        id = image.image_id
+        if id in mounted or any(held_by(image, snapshot)):
+            continue
+        children = store.has_children(id)
+        if reason := needed(image, specs) or (children and f"it {children}"):
+            kept.append((image, reason))
+            continue
+        removed.append(image)
+        while id in store.names:
+            references.append(next(iter(store.names[id]), id))
+            if store.remove(references[-1]):
+                break
+    return ImagePruning(tuple(removed), tuple(references), tuple(kept))
+
+
+def _selected(request: ImagePrune, snapshot: Snapshot) -> list[Image]:
+    images = filter(pruning.matcher(request, snapshot), own_images(snapshot))
+    every, containerd = request.options.flag("all"), uses_containerd(snapshot)
+    if not containerd:
+        bases = {id for image in own_images(snapshot) for id in image.ancestors}
+        return [image for image in images if every or not (image.tags or image.image_id in bases)]
+    # Here label!=KEY=VALUE keeps the images without that key too, and a ! behind the key turns it round again.
+    keys = [label.partition("=")[0] for label in request.filters.get("label!", ()) if "=" in label or label[-1:] == "!"]
+    return [
+        image
+        for image in images
+        if (every or not (image.tags or image.digests)) and all(key in image.labels for key in keys)
+    ]
+
+
+def _mounted(snapshot: Snapshot, store: ImageStore) -> set[str]:
+    """IDs of the images that containers have as ``--mount type=image``."""
+    own = (box for box in snapshot.containers.values() if box.node_id in ("", snapshot.node_id))
+    return {store.resolve(mount.name)[0] for box in own for mount in box.mounts if mount.type == "image"}
+
+
+def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
+    """The containerd store applies the filters to untagged parents too, and those are not listed."""
+    return not (request.filters and uses_containerd(snapshot))
+
+
+def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
+    """One ``DELETE`` for each name, or for the ID where there is none."""
+    tail = "" if _prunes_parents(request, snapshot) else query(noprune="1")
+    return tuple(
+        ApiCall("DELETE", f"/images/{image_segments(reference)}{tail}", may_lack=True)
+        for reference in image_pruning(request, snapshot).references
+    )
+
+
+async def complete(
+    request: ImagePrune, snapshot: Snapshot, lookup: Lookup, around: Surroundings
+) -> tuple[ImagePrune, Snapshot]:
+    """In the containerd store ``until`` counts from when each name was pulled or tagged, which only the engine knows.
+    Images that it does not list as old enough, under all their names, are planned as of unknown age."""
+    request, snapshot = await pruning.complete(request, snapshot, lookup, around)
+    if "until" not in request.filters or not uses_containerd(snapshot):
+        return request, snapshot
+    listed = await Recorder(lookup).list(f"/images/json{query(filters=filters(until=[*request.filters['until']]))}")
+    old = {nested(item, "Id"): set(nested(item, "RepoTags") or ()) for item in listed}
+    young = {
+        image.id: changed(image, created=None)
+        for image in own_images(snapshot)
+        if image.image_id not in old or not old[image.image_id].issuperset(image.tags)
+    }
+    return request, replace(snapshot, images=MappingProxyType({**snapshot.images, **young}))
