@@ -73,6 +73,7 @@ class Attempt:
         made: socket.socket | None = None
         try:
             trust = self._known_hosts.trust(self._target)
+            algorithms = _algorithms(self._target, trust)
             async with asyncio.timeout(None) as self._clock:
                 if self._target.proxy_command:
                     self.proxy = Proxy(self._target.proxy_command)
@@ -82,7 +83,7 @@ class Attempt:
                     made = await self._dial()
                 self._dialled = True
                 self._allow(GREETING_LIMIT)
-                connection = await self._greet(trust, made, tunnel)
+                connection = await self._greet(trust, algorithms, made, tunnel)
                 made = None
             self._done = True
             self._noted("login", True, self.login.record.used)
@@ -136,22 +137,22 @@ class Attempt:
         return made
 
     async def _greet(
-        self, trust: Trust, made: socket.socket | None, tunnel: SSHClientConnection | None
+        self,
+        trust: Trust,
+        algorithms: dict[str, list[str]],
+        made: socket.socket | None,
+        tunnel: SSHClientConnection | None,
     ) -> SSHClientConnection:
         import asyncssh
 
         target = self._target
         behind = made is None or self.proxy is not None or not dial.kernel_watches()
         interval, count = _KEEPALIVE_BEHIND if behind else _KEEPALIVE
-        more: dict[str, object] = {}
+        more: dict[str, object] = {**algorithms}
         if tunnel is not None:
             more["tunnel"] = tunnel
         else:
             more["sock"] = made
-        if target.macs:
-            more["mac_algs"] = _supported(target.macs, asyncssh.mac.get_mac_algs())
-        if target.exchanges:
-            more["kex_algs"] = _supported(target.exchanges, asyncssh.kex.get_kex_algs())
         connection: SSHClientConnection = await asyncssh.connect(
             target.host,
             target.port,
@@ -160,8 +161,6 @@ class Attempt:
             username=target.user,
             known_hosts=lambda host, address, port: (trust.keys, trust.authorities, trust.revoked, (), (), (), ()),
             host_key_alias=target.host_key_alias or None,
-            server_host_key_algs=trust.algorithms(target.host_key_types),
-            encryption_algs=_ciphers(target.ciphers),
             compression_algs=None,
             x509_trusted_certs=None,
             client_keys=None,  # the login offers them itself, and the agent's
@@ -227,15 +226,30 @@ class Attempt:
         return "login" if self.login.phase == "login" else "connect"
 
 
-def _supported(wanted: Sequence[str], known: Sequence[bytes]) -> list[str] | tuple[()]:
-    """Filters algorithms by those that asyncssh knows, since it refuses a list with others; returns its own choice if
-    none are left."""
-    return [name for name in wanted if name.encode() in known] or ()
+def _algorithms(target: Target, trust: Trust) -> dict[str, list[str]]:
+    """Returns asyncssh's options for the algorithms to offer. Raises ``Unreachable`` where a list of the configuration
+    leaves none: the defaults would use what the user has excluded."""
+    from asyncssh import encryption, kex, mac
 
+    def usable(option: str, wanted: Sequence[str], known: Sequence[bytes]) -> list[str]:
+        # asyncssh refuses a list with names that it does not know.
+        if supported := [name for name in wanted if name.encode() in known]:
+            return supported
+        raise problems.no_algorithm(target.host, option, wanted)
 
-def _ciphers(wanted: Sequence[str]) -> list[str] | tuple[()]:
-    import asyncssh
-
-    default = [name.decode() for name in asyncssh.encryption.get_default_encryption_algs()]
-    allowed = _supported(wanted, asyncssh.encryption.get_encryption_algs()) or default
-    return [*(name for name in _FAST if name in allowed), *(name for name in allowed if name not in _FAST)]
+    default = [name.decode() for name in encryption.get_default_encryption_algs()]
+    ciphers = usable("Ciphers", target.ciphers or default, encryption.get_encryption_algs())
+    options = {
+        "encryption_algs": [
+            *(name for name in _FAST if name in ciphers),
+            *(name for name in ciphers if name not in _FAST),
+        ],
+        "server_host_key_algs": trust.algorithms(target.host_key_types),
+    }
+    if not options["server_host_key_algs"]:
+        raise problems.no_algorithm(target.host, "HostKeyAlgorithms", target.host_key_types)
+    if target.macs:
+        options["mac_algs"] = usable("MACs", target.macs, mac.get_mac_algs())
+    if target.exchanges:
+        options["kex_algs"] = usable("KexAlgorithms", target.exchanges, kex.get_kex_algs())
+    return options

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import fnmatch
 import os
 from collections.abc import Callable
-from fnmatch import fnmatchcase
 from functools import partial
 from itertools import takewhile
 from pathlib import Path
@@ -63,7 +63,7 @@ def _texts(value: object) -> tuple[str, ...]:
 
 
 def _algorithms(values: Values) -> Values:
-    """Spells out the lists that add to the default one (``+``, ``^``) or take from it (``-``)."""
+    """Spells out the lists that add to the default one (``+``, ``^``), take from it (``-``), or have patterns."""
     from asyncssh import encryption, kex, mac, public_key
 
     found: Values = {}
@@ -73,8 +73,10 @@ def _algorithms(values: Values) -> Values:
         ("kexalgorithms", kex.get_default_kex_algs()),
         ("hostkeyalgorithms", public_key.get_default_certificate_algs() + public_key.get_default_public_key_algs()),
     ):
-        if (text := "".join(values.get(name, ()))).startswith(("+", "-", "^")):
-            given, usual = text[1:].split(","), [one.decode() for one in default]
-            rest = [one for one in usual if not any(fnmatchcase(one, pattern) for pattern in given)]
-            found[name] = (",".join(dict.fromkeys({"+": usual + given, "^": given + usual, "-": rest}[text[0]])),)
+        if text := "".join(values.get(name, ())):
+            usual = [one.decode() for one in default]
+            patterns = text.lstrip("+-^").split(",")
+            given = [match for pattern in patterns for match in fnmatch.filter(usual, pattern) or [pattern]]
+            lists = {"+": usual + given, "^": given + usual, "-": [one for one in usual if one not in given]}
+            found[name] = (",".join(dict.fromkeys(lists.get(text[0], given))),)
     return found

@@ -74,7 +74,7 @@ class Trust:
         plain = [name.decode() for name in get_default_public_key_algs()]
         if wanted:
             certificates = [name for name in wanted if name in certificates]
-            plain = [name for name in wanted if name in plain] or plain
+            plain = [name for name in wanted if name in plain]
         known = [name.decode() for key in self.keys for name in key.sig_algorithms]
         first = [name for name in plain if name in known]
         ordered = [*first, *(name for name in plain if name not in known)]

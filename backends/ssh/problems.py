@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import socket
+from collections.abc import Sequence
 
 from backends import own_container
 from backends.errors import AuthRefused, BackendError, Disconnected, HostKeyRefused, TimedOut, Unreachable, last_address
@@ -19,6 +20,17 @@ def place(target: Target) -> str:
     """Describes a target's address: ``10.20.1.25 port 22``, and its hops."""
     via = f" through {target.via}" if target.via else ""
     return f"{target.host} port {target.port}{via}"
+
+
+def no_algorithm(host: str, option: str, wanted: Sequence[str]) -> Unreachable:
+    """Returns the error for a list of algorithms in SSH's configuration that leaves none to offer."""
+    listed = ",".join(wanted) or "the list is empty"
+    certificates = any("-cert-" in name for name in wanted)
+    return Unreachable(
+        f"{option} in the SSH configuration leaves no usable algorithm for {host}: {listed}.",
+        hint=f"Add one that dnet-tui supports to {option} in ~/.ssh/config, or remove that line."
+        + (" Certificates need a @cert-authority line in known_hosts." if certificates else ""),
+    )
 
 
 def explain(target: Target, error: BaseException, login: Login | None, limit: float, said: str = "") -> BackendError:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from backends import folders
 from backends.errors import TimedOut, Unreachable
-from backends.ssh import names
+from backends.ssh import names, problems
 from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
 from backends.ssh.target import METHODS, Fact, NodeMapping, Target, mapping_of
 
@@ -212,10 +212,10 @@ class Resolver:
             host_key_alias=settings.one("hostkeyalias"),
             hash_known_hosts=settings.says("hashknownhosts", False),
             family={"inet": socket.AF_INET, "inet6": socket.AF_INET6}.get(settings.one("addressfamily"), 0),
-            ciphers=_listed(settings, "ciphers"),
-            macs=_listed(settings, "macs"),
-            exchanges=_listed(settings, "kexalgorithms"),
-            host_key_types=_listed(settings, "hostkeyalgorithms"),
+            ciphers=_algorithms(settings, "Ciphers", real),
+            macs=_algorithms(settings, "MACs", real),
+            exchanges=_algorithms(settings, "KexAlgorithms", real),
+            host_key_types=_algorithms(settings, "HostKeyAlgorithms", real),
             limit=float(settings.one("connecttimeout", "0")) if settings.one("connecttimeout", "0").isdigit() else 0.0,
             origin=settings.origin if specific else mapped_by or host_source,
             facts=tuple(facts),
@@ -296,6 +296,14 @@ def _methods(settings: SshSettings) -> tuple[str, ...]:
     }
     wanted = _listed(settings, "preferredauthentications") or METHODS
     return tuple(method for method in wanted if allowed.get(method, False))
+
+
+def _algorithms(settings: SshSettings, option: str, host: str) -> tuple[str, ...]:
+    """Returns a list of algorithms; empty where it is not set. Raises ``Unreachable`` where it excludes all."""
+    wanted = _listed(settings, option.lower())
+    if not wanted and option.lower() in settings.values:
+        raise problems.no_algorithm(host, option, ())
+    return wanted
 
 
 def _listed(settings: SshSettings, name: str) -> tuple[str, ...]:
