@@ -48,7 +48,7 @@ def _judge(view: View, task_id: str, one: answers.Named) -> tuple[Cause | None, 
     """Compares an answer with the tasks and virtual addresses on the networks of the asker."""
     short, networks = one.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next((known[short] for network in networks if short in (known := expected(view, network))), None)
-    if service is None:
+    if service is None or (one.warning and not one.addresses):
         return None, ""
     if one.result == "no such name" or (one.result == "ok" and not one.addresses):
         return Cause.NAME_NOT_FOUND, ""

@@ -67,6 +67,8 @@ class Inside(Value, frozen=True, kw_only=True):
     servers: tuple[str, ...] = ()
     """Name servers; docker's own is 127.0.0.11."""
     domains: tuple[str, ...] = ()
+    warning: str = ""
+    """Which of its files were cut or not read."""
     environment: dict[str, str] = field(default_factory=dict)
     """Proxies, and values with a word that was asked for."""
     sockets: tuple[Socket, ...] = ()
@@ -182,6 +184,8 @@ class Named(Value, frozen=True, kw_only=True):
     full: str = ""
     """The name with the search domain that was needed."""
     ms: float = 0.0
+    warning: str = ""
+    """Which of the resolver's files were cut or not read; a failed lookup proves nothing then."""
 
 
 class Names(Value, frozen=True, kw_only=True):

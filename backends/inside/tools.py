@@ -16,10 +16,16 @@ if TYPE_CHECKING:
     from backends.api import Cluster, ExecRequest, ExecSession
 
 #: What root runs on the node, in a mount namespace of its own: names mean there what they mean in the container, by
-#: copies of its two files. All other files are the node's.
+#: copies of its two files. All other files are the node's. The container controls these two: only regular files are
+#: copied, within limits of size and time, and no links, which would be resolved against the node's root.
 _LINE = (
-    'mount -t tmpfs none /tmp && { for file in resolv.conf hosts; do cat "/proc/$0/root/etc/$file" >"/tmp/$file" && '
-    'mount -o bind "/tmp/$file" "/etc/$file"; done; umount /tmp; } 2>/dev/null; '
+    "etc=/proc/$0/root/etc; mount -t tmpfs none /tmp && ( cd /; for file in resolv.conf hosts; do from=$etc/$file; "
+    'if [ -L "$etc" ] || [ -L "$from" ] || [ ! -f "$from" ]; then '
+    'echo "dnet-tui: /etc/$file of the container is not a regular file; that of the node is used"; continue; fi; '
+    '{ [ ! -s "$from" ] || timeout 5 head -c 1048576 "$from"; } >"/tmp/$file" && '
+    'mount -o bind "/tmp/$file" "/etc/$file"; '
+    '[ "$(stat -c %s "$from")" -le 1048576 ] || echo "dnet-tui: only the first 1024 KiB of /etc/$file are used"; '
+    "done; umount /tmp ) >&2 2>/dev/null; "
     'PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin; [ $# -gt 0 ] || set -- "${SHELL:-sh}"; exec "$@"'
 )
 
@@ -44,7 +50,9 @@ async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession
             first = await program.ask(answers.Process, "process", at=container)
             sudo = "sudo -n " if entered.way is Way.SUDO else ""
             # Without a terminal, what a local command says on stderr would be lost.
-            words = shlex.join(["sh", "-c", _LINE + ("" if request.tty else " 2>&1"), str(first.pid), *request.command])
+            words = shlex.join(
+                ["sh", "-c", ("" if request.tty else "exec 2>&1; ") + _LINE, str(first.pid), *request.command]
+            )
             line = f"exec {sudo}nsenter -t {first.pid} -n unshare -m {words}"
             session = await cluster.nodes.shell(node_id, replace(request, command=(line,)))
             if not request.stdin:

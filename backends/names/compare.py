@@ -88,6 +88,8 @@ class Comparer:
     def _judge(
         self, one: Known, answer: answers.Named, owners: Mapping[str, list[Known]]
     ) -> tuple[State, Fault | None]:
+        if answer.warning and not answer.addresses:
+            return State.UNKNOWN, None
         if one.key is None:
             return self._outside(one, answer)
         got, settled = set(answer.addresses), any(place.tasks for place in one.places)

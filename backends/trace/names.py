@@ -33,15 +33,18 @@ def judge_answer(pair: Pair, name: str) -> Judged:
         return unknown(NAME, "could not be asked in its network")
     if pair.b is None and not found.addresses:
         return unknown(NAME, "nothing of it runs, and a name is known only then")
+    if found.warning and not found.addresses:
+        return unknown(NAME, found.warning)
     if found.result != "ok":
         return failed(NAME, _unanswered(pair, name, found))
     right = pair.addresses
     strange = [one for one in found.addresses if one not in right]
+    warning = f"; {found.warning}" if found.warning else ""
     if not strange:
-        return passed(NAME, f"{name} → {listing(found.addresses)}, as the swarm means it", ms=found.ms)
+        return passed(NAME, f"{name} → {listing(found.addresses)}{warning or ', as the swarm means it'}", ms=found.ms)
     if fault := _strange(pair, name, found, strange):
         return failed(NAME, fault, f"{name} → {listing(found.addresses)}")
-    return passed(NAME, f"{name} → {listing(found.addresses)}", ms=found.ms)
+    return passed(NAME, f"{name} → {listing(found.addresses)}{warning}", ms=found.ms)
 
 
 def _strange(pair: Pair, name: str, found: answers.Named, strange: list[str]) -> Fault | None:

@@ -27,6 +27,8 @@ MOST = 5000
 PART = 0.05
 #: Characters of a command line.
 WIDTH = 1000
+#: Bytes that are read of a file; a container can make its socket tables any size.
+MAX_BYTES = 16 << 20
 #: Files of a container's control group, with version 1 and 2.
 FILES = {
     "cpu": ("/cpuacct%s/cpuacct.usage", "%s/cpu.stat"),
@@ -53,8 +55,8 @@ def number(text: bytes, key: bytes = b"") -> int:
     return int(words[0]) if words and words[0].isdigit() else 0
 
 
-def content(path: str, folder: "int | None" = None) -> bytes:
-    """Returns a file of the kernel, empty where it cannot be read."""
+def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> bytes:
+    """Returns a file of the kernel, empty where it cannot be read. Reading stops once ``limit`` bytes are passed."""
     try:
         file = os.open(path, os.O_RDONLY, dir_fd=folder)
     except OSError:
@@ -63,8 +65,10 @@ def content(path: str, folder: "int | None" = None) -> bytes:
         parts = [os.read(file, 65536)]
         # The kernel fills a page as far as whole lines fit: less is the end. To ask for it takes a second walk through
         # all sockets of the machine.
-        while len(parts[-1]) > 3500:
+        size = len(parts[0])
+        while len(parts[-1]) > 3500 and size <= limit:
             parts.append(os.read(file, 65536))
+            size += len(parts[-1])
         return b"".join(parts)
     except OSError:
         return b""
@@ -168,12 +172,13 @@ class Container:
             if fields and uids:  # else it has just ended
                 user = uids[1].decode()
                 words = (
-                    content(folder + "/cmdline").replace(b"\0", b" ").strip()
+                    content(folder + "/cmdline", limit=4 * WIDTH).replace(b"\0", b" ").strip()
                     or b"[" + content(folder + "/comm").strip() + b"]"
                 )
                 cpu = (int(fields[11]) + int(fields[12])) / float(os.sysconf("SC_CLK_TCK"))
                 memory = int(fields[21]) * resource.getpagesize()
-                command = words.decode("utf-8", "replace")[:WIDTH]
+                command = words.decode("utf-8", "replace")
+                command = command if len(command) <= WIDTH else command[: WIDTH - 1] + "\u2026"
                 found.append([int(pid), users.get(user, user), cpu, memory, command])
         return found
 
@@ -293,7 +298,7 @@ class Sockets:
     def _read(self, text: bytes, protocol: str, table: Table) -> "dict[tuple[str, str, str], int]":
         """Returns the states of the connections in a table, and notes who listens."""
         table.listens, found = set(), {}
-        for line in text.decode().splitlines()[1:]:
+        for line in text.decode().split("\n")[1:-1]:  # the last line may be cut
             _number, local, remote, code, _rest = line.split(None, 4)
             state = int(code, 16)
             if local[:-5].endswith(self.resolver) or remote[:-5].endswith(self.resolver):

@@ -41,12 +41,13 @@ def _connect(asked: "dict[str, Any]") -> "dict[str, Any]":
 def _resolve(asked: "dict[str, Any]") -> "dict[str, Any]":
     found = []  # type: list[dict[str, Any]]
     pids = PROCESSES.of(asked["at"]) if asked["at"] else [1]
+    resolver = sending.Resolver("/proc/%d/root" % pids[0], asked["names"]) if pids and not asked.get("server") else None
 
     def one(name: str) -> None:
         if asked.get("server"):
             found.append(sending.answer_of(asked["server"], name, asked["limit"]))
-        elif pids:
-            found.append(sending.resolve(name, pids[0], asked["limit"]))
+        elif resolver:
+            found.append(sending.resolve(name, resolver, asked["limit"]))
 
     _together(one, [(name,) for name in asked["names"]], asked["at"])
     return {"named": found}

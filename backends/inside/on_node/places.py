@@ -1,8 +1,10 @@
 """Networks of a node: its own, those of its containers, and those that docker keeps beside them."""
 
 import ctypes
+import errno
 import os
 import re
+import stat
 
 _CONTAINER = re.compile("[0-9a-f]{64}")
 _LIBC = ctypes.CDLL(None, use_errno=True)
@@ -10,15 +12,85 @@ _NETWORK = 0x40000000  # CLONE_NEWNET
 
 #: Where docker keeps networks that no process holds. The first process is the node's, also for a helper container.
 KEPT = "/proc/1/root/run/docker/netns"
+#: Bytes that are read of a file of the node or its kernel. A container can make its socket tables any size.
+MAX_BYTES = 16 << 20
+#: Symbolic links that are followed in one path, as by the kernel.
+_MAX_LINKS = 40
+_FILE_TYPES = {stat.S_IFIFO: "a FIFO", stat.S_IFDIR: "a directory", stat.S_IFSOCK: "a socket"}
 
 
-def read(path: str) -> str:
-    """Returns the text of a file; nothing where it cannot be read."""
+def read(path: str, limit: int = MAX_BYTES) -> str:
+    """Returns the text of a file of the node or its kernel, up to the last whole line within ``limit`` bytes; nothing
+    where it cannot be read. Files in containers need ``read_in_container``."""
     try:
         with open(path, "rb") as file:
-            return file.read().decode("utf-8", "replace")
+            data = file.read(65536)
+            if len(data) == 65536:
+                data += file.read(limit + 1 - len(data))
     except OSError:
         return ""
+    return _cut(data, limit)
+
+
+def _cut(data: bytes, limit: int) -> str:
+    """Decodes data; beyond ``limit`` bytes it ends with the last whole line, or entry of an environment."""
+    if len(data) > limit:
+        data = data[: max(data.rfind(b"\n", 0, limit), data.rfind(b"\0", 0, limit)) + 1]
+    return data.decode("utf-8", "replace")
+
+
+def read_in_container(root: str, path: str, limit: int) -> "tuple[str, str]":
+    """Returns the text of a file below a container's root, up to ``limit`` bytes, and a warning if that is not all of
+    it. The container controls the file, so nothing but a regular file is opened. A missing one is empty."""
+    try:
+        descriptor = _locate(root, path)
+        try:
+            status = os.fstat(descriptor)
+            if stat.S_ISCHR(status.st_mode) and status.st_rdev == os.makedev(1, 3):
+                return "", ""  # /dev/null
+            if not stat.S_ISREG(status.st_mode):
+                return "", "%s is %s, and was not read" % (
+                    path,
+                    _FILE_TYPES.get(stat.S_IFMT(status.st_mode), "a device"),
+                )
+            if not status.st_size:
+                return "", ""  # also files of /proc, which may block
+            with open(os.open("/proc/self/fd/%d" % descriptor, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
+                data = file.read(min(status.st_size, limit + 1)) or b""
+        finally:
+            os.close(descriptor)
+    except (FileNotFoundError, NotADirectoryError):
+        return "", ""
+    except OSError as error:
+        return "", "%s was not read: %s" % (path, error.strerror)
+    warning = "only the first %d KiB of %s were read" % (limit >> 10, path)
+    return _cut(data, limit), warning if len(data) > limit else ""
+
+
+def _locate(root: str, path: str) -> int:
+    """Returns an ``O_PATH`` descriptor of a path as the container sees it. The kernel would resolve absolute links
+    against our root, and so lead to the node's files."""
+    opened, parts, links = [os.open(root, os.O_PATH)], path.split("/"), 0
+    try:
+        while parts:
+            part = parts.pop(0)
+            if part == ".." and len(opened) > 1:
+                os.close(opened.pop())
+            elif part not in ("", ".", ".."):
+                opened.append(os.open(part, os.O_PATH | os.O_NOFOLLOW, dir_fd=opened[-1]))
+                if stat.S_ISLNK(os.fstat(opened[-1]).st_mode):
+                    links += 1
+                    if links > _MAX_LINKS:
+                        raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
+                    target = os.readlink("", dir_fd=opened[-1])
+                    parts[:0] = target.split("/")
+                    keep = 1 if target.startswith("/") else len(opened) - 1
+                    while len(opened) > keep:
+                        os.close(opened.pop())
+        return opened.pop()
+    finally:
+        for descriptor in opened:
+            os.close(descriptor)
 
 
 class Processes:

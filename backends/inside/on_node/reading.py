@@ -10,7 +10,7 @@ from typing import Any
 
 from backends.inside.on_node import netlink
 from backends.inside.on_node.places import KEPT, PROCESSES, enter, read
-from backends.inside.on_node.sending import settings
+from backends.inside.on_node.sending import Resolver
 
 _STATES = {
     1: "open",
@@ -31,6 +31,8 @@ _DECIDES = re.compile(r"-j (DROP|REJECT|DOCKER\S*|DNAT|MARK|SNAT|REDIRECT)\b")
 _MODULES = ("vxlan", "ip_vs", "br_netfilter", "esp4")
 #: Sockets and rules that are told of at most.
 _MOST = 3000
+#: Bytes that are read of a process's environment: all that the kernel passes to a program by default.
+_MAX_ENVIRONMENT = 2 << 20
 
 
 def container(id: str, words: "list[str]") -> "dict[str, Any]":
@@ -40,17 +42,22 @@ def container(id: str, words: "list[str]") -> "dict[str, Any]":
     if not pids:
         raise OSError("the container does not run here")
     environment = {}  # type: dict[str, str]
+    resolver = Resolver("/proc/%d/root" % pids[0], [])
+    warnings = {resolver.warning}
     for pid in reversed(pids[:50]):
-        for pair in read("/proc/%d/environ" % pid).split("\0"):
+        for pair in read("/proc/%d/environ" % pid, _MAX_ENVIRONMENT).split("\0"):
             name, _, value = pair.partition("=")
             if _PROXY.fullmatch(name) or any(word in value for word in words):
-                environment[name] = value[:500]
-    servers, domains, _dots = settings(pids[0])
+                if len(environment) < _MOST or name in environment:
+                    environment[name[:500]] = value[:500]
+                else:
+                    warnings.add("only %d variables of its environment were read" % _MOST)
     status = read("/proc/%d/stat" % pids[0]).rpartition(")")[2].split()
     return {
         "interfaces": netlink.links(),
-        "servers": servers,
-        "domains": domains,
+        "servers": resolver.servers,
+        "domains": resolver.domains,
+        "warning": "; ".join(sorted(filter(None, warnings))),
         "environment": environment,
         "sockets": sockets(pids),
         "stopped": _is_stopped(pids, id),

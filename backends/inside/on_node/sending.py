@@ -3,16 +3,19 @@
 import errno
 import os
 import random
+import re
 import select
 import socket
 import struct
 import time
 from typing import Any
 
-from backends.inside.on_node.places import read
+from backends.inside.on_node.places import read_in_container
 
 #: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: sends packets whole or not at all, whatever was learned before.
 _DISCOVER, _PROBE = 10, 3
+#: Bytes that are read of a container's two files, and entries that are kept of each list in them.
+MAX_HOSTS, MAX_RESOLV_CONF, MAX_ENTRIES = 1 << 20, 64 << 10, 64
 
 
 def connect(host: str, port: int, limit: float) -> "dict[str, Any]":
@@ -128,19 +131,65 @@ def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, fou
         found["result"] = "too big" if error.errno == errno.EMSGSIZE else error.strerror or str(error)
 
 
-def resolve(name: str, pid: int, limit: float) -> "dict[str, Any]":
+class Resolver:
+    """A container's resolver settings, and what its hosts file says of ``names``. ``root`` is its root directory."""
+
+    def __init__(self, root: str, names: "list[str]") -> None:
+        self.servers, self.domains, self.dots = [], [], 1  # type: list[str], list[str], int
+        self.hosts = {name.lower(): [] for name in names}  # type: dict[str, list[str]]
+        settings, settings_warning = read_in_container(root, "/etc/resolv.conf", MAX_RESOLV_CONF)
+        hosts, hosts_warning = read_in_container(root, "/etc/hosts", MAX_HOSTS)
+        self._warnings = {settings_warning, hosts_warning}
+        self._parse_settings(settings)
+        for line in hosts.splitlines() if names else ():
+            words = line.partition("#")[0].lower().split()
+            for name in self.hosts.keys() & words[1:] if words and _is_address(words[0]) else ():
+                self.hosts[name].append(words[0])
+        self.hosts = {
+            name: self._limited(value, "addresses of a name in /etc/hosts") for name, value in self.hosts.items()
+        }
+        self.warning = "; ".join(sorted(filter(None, self._warnings)))
+
+    def _parse_settings(self, text: str) -> None:
+        for line in text.splitlines():
+            words = line.split()
+            if len(words) < 2:
+                continue
+            if words[0] == "nameserver" and _is_address(words[1]):
+                self.servers.append(words[1])
+            elif words[0] in ("search", "domain"):
+                self.domains = [domain[:255] for domain in words[1:] if domain != "."]
+            elif words[0] == "options":
+                self.dots = max([self.dots] + [int(dots) for dots in re.findall(r"\sndots:([0-9]{1,9})", line)])
+        self.servers = self._limited(self.servers, "name servers in /etc/resolv.conf")
+        self.domains = self._limited(self.domains, "search domains in /etc/resolv.conf")
+
+    def _limited(self, entries: "list[str]", what: str) -> "list[str]":
+        if len(entries) > MAX_ENTRIES:
+            self._warnings.add("only the first %d %s were used" % (MAX_ENTRIES, what))
+        return entries[:MAX_ENTRIES]
+
+
+def _is_address(text: str) -> bool:
+    """Tells whether it is an IP address, with or without a zone; the C library skips lines with anything else."""
+    address, _, zone = text.partition("%") if ":" in text else (text, "", "")
+    try:
+        socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address)
+    except (OSError, ValueError):
+        return False
+    return len(zone) < 16 and "%" not in zone and not text.endswith("%")
+
+
+def resolve(name: str, resolver: Resolver, limit: float) -> "dict[str, Any]":
     """Looks a name up as a program in the container does: in its hosts file, then at its name servers, with its search
     domains. Returns what ``answers.Named`` holds."""
     began = time.monotonic()
-    found = {"name": name, "addresses": [], "by": "", "full": name, "result": "no such name"}  # type: dict[str, Any]
-    for line in read("/proc/%d/root/etc/hosts" % pid).splitlines():
-        words = line.partition("#")[0].split()
-        if name.lower() in [word.lower() for word in words[1:]]:
-            found["addresses"].append(words[0])
+    found = {"name": name, "addresses": resolver.hosts[name.lower()], "by": "", "full": name}  # type: dict[str, Any]
+    found.update(result="no such name", warning=resolver.warning)
     if found["addresses"]:
         found.update(by="hosts", result="ok")
         return found
-    servers, domains, dots = settings(pid)
+    servers, domains, dots = resolver.servers, resolver.domains, resolver.dots
     order = [name] + ["%s.%s" % (name, domain) for domain in domains]
     if name.count(".") < dots and not name.endswith("."):
         order = order[1:] + order[:1]
@@ -157,22 +206,6 @@ def resolve(name: str, pid: int, limit: float) -> "dict[str, Any]":
             found.update(result=code, by=server)
     found["ms"] = round((time.monotonic() - began) * 1000, 2)
     return found
-
-
-def settings(pid: int) -> "tuple[list[str], list[str], int]":
-    """Returns the name servers and search domains of a container, and how many dots make a name whole."""
-    servers, domains, dots = [], [], 1  # type: list[str], list[str], int
-    for line in read("/proc/%d/root/etc/resolv.conf" % pid).splitlines():
-        words = line.split()
-        if len(words) < 2 or words[0][0] in "#;":
-            continue
-        if words[0] == "nameserver":
-            servers.append(words[1])
-        elif words[0] in ("search", "domain"):
-            domains = [domain for domain in words[1:] if domain != "."]
-        elif words[0] == "options":
-            dots = max([dots] + [int(word[6:]) for word in words if word[:6] == "ndots:" and word[6:].isdigit()])
-    return servers, domains, dots
 
 
 def ask(server: str, name: str, limit: float) -> "tuple[str, list[str]]":
