@@ -15,12 +15,31 @@ _HERE = os.path.dirname(os.path.abspath(__file__))
 
 def main() -> int:
     """Runs ``dnet-tui``; returns the exit code."""
+    _drop_relative_imports()
     _load("backends")
     _keep_bytecode()
     _load("tui")
     from tui import cli
 
     return cli.main()
+
+
+def _drop_relative_imports() -> None:
+    """Imports nothing from the current directory, which ``python -m`` and an empty or relative entry of ``PYTHONPATH``
+    put before the standard library."""
+    try:
+        relative = {
+            os.path.abspath(entry) for entry in (".", *os.environ.get("PYTHONPATH", "").split(":")) if entry[:1] != "/"
+        }
+    except OSError:
+        return  # the current directory was removed
+    stdlib = os.path.dirname(os.__file__)
+    installed = (_HERE, stdlib, os.path.join(stdlib, "lib-dynload"))
+    sys.path[:] = [
+        path
+        for path in sys.path
+        if (path and path not in relative) or path in installed or path.endswith(("/site-packages", "/dist-packages"))
+    ]
 
 
 def _load(package: str) -> None:

@@ -216,6 +216,7 @@ def main(arguments: list[str] | None = None) -> int:
     """Runs ``dnet-tui``; returns the exit code: 0, 1 for a crash or an engine that cannot be named, 2 for usage."""
     # Libraries and programs that we start look where we do, also where a systemd unit has no HOME.
     os.environ["HOME"] = folders.home()
+    _drop_relative_search_paths()
     if not sys.warnoptions:  # neither -W nor PYTHONWARNINGS: warnings are for those who develop, not for users
         warnings.simplefilter("ignore")
     arguments = sys.argv[1:] if arguments is None else arguments
@@ -251,6 +252,15 @@ def main(arguments: list[str] | None = None) -> int:
         sys.stderr.write("dnet-tui: TERM must name a terminal, such as xterm-256color\n")
         return 2
     return _run(options)
+
+
+def _drop_relative_search_paths() -> None:
+    """Keeps the programs that we start (sh, ssh, docker, credential helpers) from being looked up in the current
+    directory, which other users may be able to write to. An empty entry means that directory, too."""
+    for name in ("PATH", "LD_LIBRARY_PATH", "PYTHONPATH"):
+        if absolute := [entry for entry in os.environ.pop(name, "").split(":") if entry.startswith("/")]:
+            os.environ[name] = ":".join(absolute)
+    os.environ.setdefault("PATH", os.defpath)
 
 
 def _run(options: StartOptions) -> int:

@@ -36,8 +36,8 @@ _PYTHONS = 'python3 /usr/bin/python3 /usr/libexec/platform-python "${DNET_TUI_PY
 _CHOOSE = (
     'sudo=; [ "$(id -u)" = 0 ] || { sudo=SUDO; [ -z "$sudo" ] || $sudo true 2>/dev/null || sudo=; '
     """[ "$sudo" ] || { echo '{"hello":'$(id -u)'}'; exit; }; }; """
-    f'for python in {_PYTHONS}; do if "$python" -SEc "import ctypes, json, zlib" </dev/null 2>/dev/null; then '
-    'exec $sudo "$python" -SEc "import sys; exec(sys.stdin.buffer.raw.readline())" "$0" $sudo; fi; done; '
+    f'for python in {_PYTHONS}; do if "$python" -ISc "import ctypes, json, zlib" </dev/null 2>/dev/null; then '
+    'exec $sudo "$python" -ISc "import sys; exec(sys.stdin.buffer.raw.readline())" "$0" $sudo; fi; done; '
     """echo '{"hello":0}'"""
 )
 
@@ -47,8 +47,9 @@ LINE = 'read -r line; eval "$line"'
 
 
 def command() -> str:
-    """Returns the line for the login shell there, whatever shell that is."""
-    return f"exec sh -c '{LINE}' '{TITLE}'"
+    """Returns the line for the login shell there, whatever shell that is. It leaves the current directory first, where
+    relative entries of ``PATH`` and the like would find other users' files."""
+    return f"cd /; exec sh -c '{LINE}' '{TITLE}'"
 
 
 def choose(*, sudo: bool) -> bytes:

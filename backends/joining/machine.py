@@ -61,6 +61,7 @@ class Facts:
 
 
 _SCRIPT = """
+cd /
 say() { printf '%s=%s\\n' "$1" "$2"; }
 say uid "$(id -u)"
 say python "$(command -v python3)"

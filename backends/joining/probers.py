@@ -65,7 +65,7 @@ class Bash(Prober):
 
     async def _connect(self, host: str, port: int) -> str:
         script = f"exec 3<>/dev/tcp/{host}/{port}"
-        command = f"LC_ALL=C timeout {self.LIMIT} {shlex.quote(self._bash)} -c {shlex.quote(script)}"
+        command = f"cd /; LC_ALL=C timeout {self.LIMIT} {shlex.quote(self._bash)} -c {shlex.quote(script)}"
         done = await self._machine.run(command, limit=self.LIMIT + 10)
         if done.status == 0:
             return "open"
@@ -77,7 +77,7 @@ class Bash(Prober):
     async def send(self, to: Sequence[tuple[str, int]], text: str) -> None:
         lines = [f"printf %s {shlex.quote(text)} >/dev/udp/{host}/{port}" for host, port in to for _ in range(3)]
         script = "; ".join(lines)
-        await self._machine.run(f"{shlex.quote(self._bash)} -c {shlex.quote(script)}", limit=10.0)
+        await self._machine.run(f"cd /; {shlex.quote(self._bash)} -c {shlex.quote(script)}", limit=10.0)
 
 
 async def prober_on(machine: Machine, facts: Facts | None) -> Prober:
@@ -135,5 +135,5 @@ async def start_agent(machine: Machine, python: str, *, root: bool) -> AgentClie
     """Starts the agent with a Python 3 of the machine. Raises ``BackendError``."""
     source = files("backends.joining").joinpath("agent.py").read_text(encoding="utf-8")
     before = "" if root or not machine.sudo else "sudo -n "
-    command = f"exec {before}{shlex.quote(python)} -u -c {shlex.quote(source)}"
+    command = f"cd /; exec {before}{shlex.quote(python)} -ISuc {shlex.quote(source)}"
     return AgentClient(await machine.start(command), machine.name)

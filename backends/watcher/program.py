@@ -14,8 +14,8 @@ TITLE = "dnet-tui reads load"
 #: without its library. Awk cannot wait for time and input at once: it gets an empty line each second.
 _CHOOSE = (
     'for python in python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"; do '
-    'if "$python" -SEc "import enum, json, resource, zlib" </dev/null 2>/dev/null; then '
-    'exec "$python" -SEc "import sys; exec(sys.stdin.buffer.raw.readline())" "$0"; fi; done; '
+    'if "$python" -ISc "import enum, json, resource, zlib" </dev/null 2>/dev/null; then '
+    'exec "$python" -ISc "import sys; exec(sys.stdin.buffer.raw.readline())" "$0"; fi; done; '
     "read -r python; read -r program; "
     """command -v awk >/dev/null || { echo '{"hello":{"by":""}}'; exit; }; """
     '{ trap "" PIPE; cat <&3 & while sleep 1 && kill -0 $! && echo; do :; done; kill $!; wait; } 3<&0 2>/dev/null | '
@@ -24,8 +24,9 @@ _CHOOSE = (
 
 
 def command() -> str:
-    """The line for the login shell there, whatever shell that is: the rest comes as input."""
-    return f"""exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
+    """The line for the login shell there, whatever shell that is: the rest comes as input. It leaves the current
+    directory first, where relative entries of ``PATH`` and the like would find other users' files."""
+    return f"""cd /; exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
 
 
 @functools.cache

@@ -10,6 +10,13 @@ refuse() {
   printf 'dnet-tui: %s\n' "$1" >&2
   exit $code
 }
+# A relative entry of PATH would find programs in the current directory.
+rest=$PATH: absolute=
+while [ "$rest" ]; do
+  case $rest in /*) absolute=$absolute${absolute:+:}${rest%%:*} ;; esac
+  rest=${rest#*:}
+done
+PATH=${absolute:-/usr/bin:/bin}
 arguments=$* self=$0
 case $self in */*) ;; *) self=./$self ;; esac
 if [ -L "$self" ]; then self=$(readlink -f "$self"); fi

@@ -1,6 +1,15 @@
 #!/bin/sh
 # Runs the image of dnet-tui as if the program were installed on this machine. Remove the options that you do not want:
 # dnet-tui says so when it misses one.
+
+# A relative entry of PATH would find programs in the current directory.
+rest=$PATH: absolute=
+while [ "$rest" ]; do
+  case $rest in /*) absolute=$absolute${absolute:+:}${rest%%:*} ;; esac
+  rest=${rest#*:}
+done
+PATH=${absolute:-/usr/bin:/bin}
+
 docker="docker -H unix:///var/run/docker.sock" name=dnet-tui-$$
 case $HOME in /*) ;; *) HOME=$(getent passwd "$(id -u)" | cut -d: -f6) ;; esac
 case $HOME in / | "" | *:*) echo "dnet-tui: the home folder '$HOME' cannot be mounted; set HOME to another one" >&2; exit 2 ;; esac
