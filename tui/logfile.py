@@ -8,6 +8,7 @@ from logging.handlers import RotatingFileHandler
 from typing import TYPE_CHECKING
 
 from backends import folders
+from backends.redaction import redacted_text
 from tui.cli import log_path
 
 if TYPE_CHECKING:
@@ -32,6 +33,10 @@ class LogFile(RotatingFileHandler):
             self.stream.close()
             self.stream = None  # opened anew by the base class
         super().emit(record)
+
+    def format(self, record: logging.LogRecord) -> str:
+        """Formats a record, its traceback included, without secrets."""
+        return redacted_text(super().format(record))
 
     def handleError(self, record: logging.LogRecord) -> None:
         """Nothing: a full disk must not write over the screen."""

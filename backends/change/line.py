@@ -3,25 +3,24 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 
+from backends import quoting
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.pflags import Parsed, read_flags
-from backends.change.cli.secrets import HIDDEN, redacted_words, without_secret
+from backends.change.cli.secrets import without_secret
 from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.cli.words import Word, first_command, given_words, line_words
 from backends.change.request import Request, Several
 from backends.change.verb import SHORT
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verb_of, verbs_of
+from backends.redaction import HIDDEN, redacted_words
 
 #: Options of ``sudo`` that take a value.
 _SUDO_VALUED = frozenset({"-u", "--user", "-g", "--group", "-h", "-p", "-C", "-r", "-t"})
-#: Stands for ``***`` while a line is quoted, so that the shell's quotes do not surround it.
-_UNQUOTED = "HIDDEN7f3a"
 _BUT = "but the Docker daemon API version is"
 #: Begin of the engine's address in a line that is for one node of the swarm: ``docker -H ssh://worker-1 stop web``.
 _SSH = "ssh://"
@@ -36,7 +35,7 @@ def parse_line(text: str, around: Surroundings | None = None) -> Request | tuple
 
 
 def parse_words(words: Sequence[str], around: Surroundings | None = None) -> Request | tuple[FlagError, ...]:
-    """The same for words that a shell has taken apart; places are those in ``shlex.join(words)``. One word
+    """The same for words that a shell has taken apart; places are those in ``quoting.join(words)``. One word
     may be a whole line that was put in quotes."""
     if len(words) == 1 and " " in words[0].strip():
         return parse_line(words[0], around)
@@ -53,15 +52,20 @@ def render(request: Request) -> str:
     """The docker command of a request; ``parse_line`` makes the same request of it."""
     if isinstance(request, Several):
         return " && ".join(map(render, (*request.parts, *request.last)))
-    return shlex.join(rendered_words(request))
+    return quoting.join(rendered_words(request))
 
 
 def redacted_line(request: Request) -> str:
     """The docker command of a request with ``***`` in place of its secrets."""
     if isinstance(request, Several):
         return " && ".join(map(redacted_line, (*request.parts, *request.last)))
-    words = (word.replace(HIDDEN, _UNQUOTED) for word in rendered_words(request, secrets=False))
-    return shlex.join(words).replace(_UNQUOTED, HIDDEN)
+    return " ".join(map(_quoted_unless_plain, rendered_words(request, secrets=False)))
+
+
+def _quoted_unless_plain(word: str) -> str:
+    """Quotes a redacted word, but not for its ``***`` alone."""
+    plain = word.replace(HIDDEN, "x")
+    return word if quoting.quote(plain) == plain else quoting.quote(word)
 
 
 def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:

@@ -12,11 +12,11 @@ from urllib.parse import quote, urlencode
 
 from backends.api import Json
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.secrets import HIDDEN
 from backends.change.cli.surroundings import Surroundings
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, as_object, nested
 from backends.errors import ApiError, BadAnswer
+from backends.redaction import redacted_body
 
 
 class Lookup(Protocol):
@@ -68,11 +68,8 @@ class ApiCall:
         return self.method == "GET"
 
     def as_json(self) -> dict[str, Json]:
-        """``{"method", "path", "body"}``, without the content of a secret or config."""
-        body = self.body
-        if isinstance(body, dict) and "Data" in body:
-            body = {**body, "Data": HIDDEN}
-        return {"method": self.method, "path": self.path, "body": body}
+        """``{"method", "path", "body"}``, without secrets and the content of a config."""
+        return {"method": self.method, "path": self.path, "body": redacted_body(self.body)}
 
 
 class WriteResult(StrEnum):

@@ -11,6 +11,7 @@ from backends.faults.node import opening
 from backends.faults.view import View
 from backends.joining.ports import GOSSIP_PORT
 from backends.model import Network
+from backends.quoting import command_line
 from backends.state.wording import listing
 
 #: Node that packets leave, and node that they are for.
@@ -90,7 +91,9 @@ def _cut(view: View, tried: Tried, source: str, target: str) -> Fault:
         Cause.FIREWALL,
         f"Nothing that {a} {'send' if not source else 'sends'} arrives at {b}.",
         _where(view, source, target),
-        f"iptables -I INPUT -s {view.address(source)} -j ACCEPT" if source and target and arrived else "",
+        command_line("iptables -I INPUT -s", view.address(source), "-j", "ACCEPT")
+        if source and target and arrived
+        else "",
         b if target else "",
         ("all ports that the swarm needs were tried", *(("its packet filter stops it",) if arrived else ())),
     )
@@ -216,14 +219,14 @@ def _too_large(view: View, tried: Tried, source: str, target: str, within: list[
     least = min(cards, key=lambda id: cards[id][1], default="")
     small = least and cards[least][1] < max(mtu for _, mtu in cards.values())
     known = sorted(one.name for one in view.snapshot.networks.values() if one.driver == "overlay" and not one.ingress)
-    smaller = f"com.docker.network.driver.mtu={passed} {known[0] if known else 'NETWORK'}-{passed}"
+    smaller = f"com.docker.network.driver.mtu={passed}", f"{known[0] if known else 'NETWORK'}-{passed}"
     return Fault(
         Cause.MTU,
         f"Full packets are lost between {a} and {b}: connections open, and then hang.",
         _where(view, source, target),
-        f"ip link set {cards[least][0]} mtu {max(mtu for _, mtu in cards.values())}"
+        command_line("ip link set", cards[least][0], "mtu", max(mtu for _, mtu in cards.values()))
         if small
-        else f"docker network create -d overlay --opt {smaller}",
+        else command_line("docker network create -d overlay --opt", *smaller),
         view.name(least) if small else "",
         (
             f"{full} bytes are lost, {passed} pass",

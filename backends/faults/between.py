@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from backends import quoting
 from backends.faults.fault import Cause, Fault, Where
 from backends.faults.node import opening
 from backends.faults.view import View
 from backends.inside import answers
 from backends.model import Network
+from backends.quoting import command_line
 
 #: Parts of an overlay on a node, and what is lost with each.
 _PARTS = {
@@ -61,8 +63,7 @@ def _off(view: View, network: Network, node_id: str, link: answers.Interface) ->
         Cause.INTERFACE_TAKEN_OVER if link.up else Cause.INTERFACE_DOWN,
         f"{link.name} of {network.name} on {name} is {off}: {lost}.",
         Where(name),
-        f"nsenter --net=$(ls /run/docker/netns/*-{network.id[:10]}) ip link set {link.name} "
-        f"{'master br0' if link.up else 'up'}",
+        _in_overlay(network, command_line("ip link set", link.name, *(("master", "br0") if link.up else ("up",)))),
         name,
         (),
         frozenset({network.id}),
@@ -98,10 +99,17 @@ def misaddressed(view: View, node_id: str, callers: str, heard: str) -> Fault:
         Cause.NODE_ADDRESS,
         f"{name} has told the swarm the address {address}, at which {callers} cannot reach it.",
         Where(name),
-        f"docker swarm leave; docker swarm join --advertise-addr {right} --token TOKEN MANAGER:2377",
+        command_line(
+            "docker swarm leave; docker swarm join --advertise-addr", right, "--token", "TOKEN", "MANAGER:2377"
+        ),
         name,
         (f"the managers see it at {right}", heard),
     )
+
+
+def _in_overlay(network: Network, command: str) -> str:
+    """Makes a command run in the namespace of an overlay network."""
+    return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) " + command
 
 
 def hardware_address(view: View, network_id: str, node_id: str, address: str) -> str:
@@ -116,7 +124,6 @@ def misled(view: View, network: Network, node_id: str, other_id: str, address: s
     overlay = view.overlays[node_id, network.id]
     name, other, there = view.name(node_id), view.name(other_id), view.address(other_id)
     file = f"/run/docker/netns/{network.id[:10]}"
-    enter = f"nsenter --net=$(ls /run/docker/netns/*-{network.id[:10]})"
     right = hardware_address(view, network.id, other_id, address)
     found = overlay.neighbours.get(address)
     if found != right:
@@ -124,7 +131,9 @@ def misled(view: View, network: Network, node_id: str, other_id: str, address: s
             Cause.STALE_NEIGHBOUR,
             f"{name} knows {'a wrong' if found else 'no'} hardware address for {address}, a container on {other}.",
             Where(name, name, other),
-            f"{enter} ip neigh replace {address} lladdr {right} dev vxlan0 nud permanent",
+            _in_overlay(
+                network, command_line("ip neigh replace", address, "lladdr", right, "dev", "vxlan0", "nud", "permanent")
+            ),
             name,
             (f"its neighbour entry is {found or 'missing'}, the container has {right}", f"ip neigh in {file}"),
             frozenset({network.id}),
@@ -136,7 +145,9 @@ def misled(view: View, network: Network, node_id: str, other_id: str, address: s
             Cause.STALE_FORWARDING,
             f"{name} sends packets for {address} to {sent or 'nobody'}; that container is on {other}, {there}.",
             Where(name, name, other),
-            f"{enter} bridge fdb replace {right} dev vxlan0 dst {there} self permanent",
+            _in_overlay(
+                network, command_line("bridge fdb replace", right, "dev", "vxlan0", "dst", there, "self", "permanent")
+            ),
             name,
             (f"the forwarding entry of {right} is {sent or 'missing'}", f"bridge fdb show dev vxlan0 in {file}"),
             frozenset({network.id}),

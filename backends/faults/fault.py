@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from backends.redaction import redacted_text
+
 
 class Cause(StrEnum):
     """Causes by the names that scripts see; the order is by where they are, not by rank."""
@@ -95,6 +97,10 @@ class Fault:
     """IDs of the networks that suffer; empty for all of the node."""
     address: str = ""
     """The container's address that it is about; empty for all."""
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "sentence", redacted_text(self.sentence))
+        object.__setattr__(self, "evidence", tuple(map(redacted_text, self.evidence)))
 
     @property
     def place(self) -> str:

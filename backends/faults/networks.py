@@ -9,6 +9,7 @@ from backends.change.network.subnets import Route, free, overlapping, pools, rea
 from backends.faults.fault import Cause, Fault, Where
 from backends.faults.view import View
 from backends.model import Network
+from backends.quoting import command_line
 from backends.state.health import network_health
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -31,8 +32,11 @@ def faults(view: View) -> Iterator[Fault]:
                 Cause.NO_ADDRESSES,
                 f"{network.name} has no free address: {health.reason}.",
                 Where(),
-                f"docker network create -d overlay --subnet {next(iter(free(known, pools(view.snapshot, True))), '')} "
-                f"{network.name}-2",
+                command_line(
+                    "docker network create -d overlay --subnet",
+                    str(next(iter(free(known, pools(view.snapshot, True))), "SUBNET")),
+                    f"{network.name}-2",
+                ),
                 "",
                 (),
                 frozenset({network.id}),
@@ -75,7 +79,8 @@ def _without_subnet(view: View, network: Network) -> Fault:
             Cause.SUBNET_OVERLAP,
             f"{network.name} got no subnet, since the one asked for overlaps another network's: its tasks stay New.",
             Where(),
-            f"docker network rm {network.name}; docker network create -d overlay --subnet {room[0]} {network.name}",
+            command_line("docker network rm", network.name)
+            + command_line("; docker network create -d overlay --subnet", str(room[0]), network.name),
             "",
             ("its address plan is empty, though the swarm has free subnets",),
             frozenset({network.id}),

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from backends.faults.fault import Cause, Fault, Where
 from backends.faults.view import View
 from backends.inside import answers
+from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
@@ -63,7 +64,7 @@ def faults(view: View) -> Iterator[Fault]:
                     Cause.INTERFACE_TAKEN_OVER,
                     f"{link.name} on {name} is plugged into no bridge: the container behind it{address} is cut off.",
                     Where(name),
-                    f"ip link set {link.name} master {bridge}" if bridge else "",
+                    command_line("ip link set", link.name, "master", bridge) if bridge else "",
                     name,
                     ("another program has taken it, such as NetworkManager: mark veth* unmanaged there",),
                 )
@@ -86,7 +87,7 @@ def _modules(view: View) -> Iterator[Fault]:
                 Cause.KERNEL_MODULE,
                 f"The kernel of {listing(sorted(lacking))} has no {module}: {lost}.",
                 Where(lacking[0] if len(lacking) == 1 else ""),
-                f"modprobe {module}",
+                command_line("modprobe", module),
                 lacking[0] if len(lacking) == 1 else "each of them",
                 ("it is neither loaded nor among the modules of the running kernel",),
             )
@@ -100,6 +101,15 @@ def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
             yield found["table"], int(found["packets"]), found["chain"], found["rest"]
 
 
+def delete_rule(table: str, chain: str, rule: str) -> str:
+    """Returns the command that deletes a rule. The quotes of ``iptables-save`` are not those of a shell, which would
+    run a ``$(…)`` in a comment."""
+    words = (
+        re.sub(r"\\(.)", r"\1", quoted) or plain for quoted, plain in re.findall(r'"((?:[^"\\]|\\.)*+)"|(\S+)', rule)
+    )
+    return command_line("iptables", *(("-t", table) if table else ()), "-D", chain, *words)
+
+
 def stopping(texts: Iterable[str], port: str, source: str = "") -> list[str]:
     """Returns the commands that take away the rules that stop a port, such as ``7946 tcp``, or ``ESP``, which has none;
     only those that packets have met, and that are meant for one sender or all."""
@@ -110,7 +120,7 @@ def stopping(texts: Iterable[str], port: str, source: str = "") -> list[str]:
         whole = "-p " not in rest and source and f"-s {source}" in rest
         mine = "-s " not in rest or not source or f"-s {source}" in rest
         if packets and (whole or (which and mine)) and ("-j DROP" in rest or "-j REJECT" in rest):
-            found.append(f"iptables {'' if table == 'filter' else f'-t {table} '}-D {chain} {rest}")
+            found.append(delete_rule("" if table == "filter" else table, chain, rest))
     return found
 
 
@@ -125,8 +135,8 @@ def opening(texts: Iterable[str], source: str, *ports: str, arrived: bool = Fals
     lines = []
     for port in ports:
         number, _, protocol = port.partition(" ")
-        which = f"-p {protocol}{f' -s {source}' if source else ''} --dport {number}" if protocol else "-p esp"
-        lines.append(f"iptables -I INPUT {which} -j ACCEPT")
+        which = (protocol, *(("-s", source) if source else ()), "--dport", number) if protocol else ("esp",)
+        lines.append(command_line("iptables -I INPUT -p", *which, "-j", "ACCEPT"))
     return "; ".join(lines)
 
 
@@ -179,9 +189,9 @@ def _stale_ports(view: View, node_id: str, node: answers.Node) -> Iterator[Fault
             Cause.STALE_PORT_RULE,
             f"{name} still sends port {to[1]} to {to[2]}, which no container has any more.",
             Where(name),
-            f"iptables -t nat -D {chain} {rest}",
+            delete_rule(table, chain, rest),
             name,
-            (f"{packets} packets went there", f"iptables -t nat -S {chain}"),
+            (f"{packets} packets went there", command_line("iptables -t nat -S", chain)),
         )
 
 
@@ -211,9 +221,9 @@ def _taken_ports(view: View, node_id: str, node: answers.Node) -> Iterator[Fault
             )
         else:
             continue
-        yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (f"ss -lnp sport = :{one.port}",))
+        yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (command_line("ss -lnp sport =", f":{one.port}"),))
     for link in node.interfaces:
         # One that is down has no port. Docker makes each of its own here, and moves it away some milliseconds later.
         if link.kind == "vxlan" and link.port == data and link.up:
             sentence = f"{link.name} on {name} uses UDP {data} too, the port of the swarm's overlays."
-            yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (f"ip -d link show {link.name}",))
+            yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (command_line("ip -d link show", link.name),))

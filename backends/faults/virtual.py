@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from backends.faults.fault import Cause, Fault, Where
 from backends.faults.view import View, balancer_of
 from backends.model import Network, Service
+from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
@@ -23,7 +24,7 @@ def faults(view: View) -> Iterator[Fault]:
                 Cause.VIP_FORWARDING,
                 f"The load balancer of {network.name} on {name} forwards nothing: virtual addresses time out there.",
                 Where(name),
-                f"nsenter --net=/run/docker/netns/{place} sysctl -w net.ipv4.ip_forward=1",
+                command_line("nsenter", f"--net=/run/docker/netns/{place}", "sysctl", "-w", "net.ipv4.ip_forward=1"),
                 name,
                 (f"net.ipv4.ip_forward is 0 in {place}", "the tasks' own addresses answer all the same"),
                 frozenset({network_id}),
@@ -47,7 +48,7 @@ def _of_service(view: View, node_id: str, network: Network, service: Service) ->
                 Cause.VIP_WITHOUT_TASKS,
                 f"On {name} {what} of {service.name} leads to no task, though it runs.",
                 Where(name, "", service.name),
-                f"docker service update --force {service.name}",
+                command_line("docker service update --force", service.name),
                 "",
                 (f"ipvsadm -L in {balancer_of(network)} lists no target",),
                 frozenset({network.id}),
@@ -62,7 +63,7 @@ def stale_endpoint(service: str, stale: list[str], node: str, what: str, network
         Cause.STALE_ENDPOINT,
         f"On {node} {what} of {service} still leads to {listing(stale)}, which no task has any more.",
         Where(node, "", service),
-        f"docker service update --force {service}",
+        command_line("docker service update --force", service),
         "",
         ("some requests are lost, the others are answered",),
         frozenset({network_id}),

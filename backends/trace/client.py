@@ -8,6 +8,7 @@ from ipaddress import ip_address
 from backends.change.network.subnets import read
 from backends.faults.fault import Cause, Fault
 from backends.inside.answers import MOST_CONNECTIONS
+from backends.quoting import command_line
 from backends.state.wording import listing, plural
 from backends.trace.evidence import names_of
 from backends.trace.pair import Judged, Pair, failed, passed, unknown
@@ -79,8 +80,8 @@ def _again(pair: Pair) -> tuple[str, str]:
     """Returns the command that starts the client anew, and where to run it."""
     service = pair.seen.source.service
     if service is not None:
-        return f"docker service update --force {service.name}", ""
-    return f"docker restart {pair.a.name}", pair.node(pair.a)
+        return command_line("docker service update --force", service.name), ""
+    return command_line("docker restart", pair.a.name), pair.node(pair.a)
 
 
 def _held(pair: Pair) -> set[str]:
@@ -104,7 +105,9 @@ def _idle(pair: Pair) -> Iterator[Fault]:
                     Cause.IDLE_TIMEOUT,
                     f"{pair.a.name} holds {plural(held - known, 'connection')} to {pair.target.name} for open that its "
                     "load balancer has forgotten.",
-                    f"docker service update --sysctl-add net.ipv4.tcp_keepalive_time=600 {pair.seen.source.name}",
+                    command_line(
+                        "docker service update --sysctl-add net.ipv4.tcp_keepalive_time=600", pair.seen.source.name
+                    ),
                     "",
                     "it forgets connections that were silent for 15 minutes; the next word on them hangs",
                 )
@@ -127,7 +130,9 @@ def _proxy(pair: Pair, name: str) -> Iterator[Fault]:
     yield pair.fault(
         Cause.HTTP_PROXY,
         f"HTTP requests of {pair.a.name} to {name} go to the proxy {value}, which does not know it.",
-        f"docker service update --env-add NO_PROXY={others} {source.name}" if source.service is not None else "",
+        command_line("docker service update --env-add", f"NO_PROXY={others}", source.name)
+        if source.service is not None
+        else "",
         "",
         f"{key}={value}, and {name} is not in NO_PROXY",
         "every hop is well: only programs that heed the proxy fail",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from backends.faults.fault import Cause, Fault
 from backends.inside import answers
 from backends.model import Network
+from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace.ends import End, Spot
 from backends.trace.pair import Judged, Pair, failed, inside, passed
@@ -60,7 +61,9 @@ def _unplugged(pair: Pair, network: Network) -> Fault | None:
             f"{own.name} in {spot.name} is switched off: it is cut off from {network.name}."
             if own is not None
             else f"{spot.name} has lost its address on {network.name}, {address}.",
-            f"{inside(spot)} ip link set {own.name} up" if own is not None else f"docker restart {spot.id[:12]}",
+            inside(spot, command_line("ip link set", own.name, "up"))
+            if own is not None
+            else command_line("docker restart", spot.id[:12]),
             node,
             node=node,
         )
@@ -79,7 +82,7 @@ def _astray(pair: Pair, network: Network) -> Fault | None:
     return pair.fault(
         Cause.NO_ROUTE,
         f"Packets from {pair.a.name} for {pair.address} {leads}.",
-        f"docker restart {pair.a.id[:12]}",
+        command_line("docker restart", pair.a.id[:12]),
         pair.node(pair.a),
         "a route was added in the container; a restart takes it away",
         node=pair.node(pair.a),
@@ -94,13 +97,13 @@ def _connect(pair: Pair, networks: list[Network], end: End, spot: Spot | None) -
     """Returns the command that puts an end on one of some networks, and where to run it; empty if none does."""
     for network in networks:
         if end.service is not None and network.is_swarm:
-            return f"docker service update --network-add {network.name} {end.service.name}", ""
+            return command_line("docker service update --network-add", network.name, end.service.name), ""
         joins = spot is not None and (network.attachable or network.node_id == spot.node_id)
         if end.service is None and spot is not None and joins and network.name != NAMELESS:
             container = pair.snapshot.containers.get(spot.id)
             lonely = container is not None and container.network_mode == "none"
-            leave = f"docker network disconnect none {spot.name}; " if lonely else ""
-            return f"{leave}docker network connect {network.name} {spot.name}", pair.node(spot)
+            leave = command_line("docker network disconnect none", spot.name) + "; " if lonely else ""
+            return leave + command_line("docker network connect", network.name, spot.name), pair.node(spot)
     return "", ""
 
 
@@ -130,7 +133,7 @@ def _from_node(pair: Pair) -> Judged:
         pair.fault(
             Cause.NO_COMMON_NETWORK,
             f"A node is on no overlay: {pair.a.name} reaches {pair.target.name} only by a published port.",
-            f"docker service update --publish-add {pair.port or 80} {pair.target.name}"
+            command_line("docker service update --publish-add", pair.port or 80, pair.target.name)
             if pair.target.service is not None
             else "",
         ),

@@ -8,8 +8,9 @@ from ipaddress import ip_address
 
 from backends.change.network.subnets import read
 from backends.faults.fault import Cause, Fault
-from backends.faults.node import rules
+from backends.faults.node import delete_rule, rules
 from backends.model import Kind
+from backends.quoting import command_line
 from backends.ssh.names import is_address
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
@@ -95,13 +96,15 @@ def _route(pair: Pair) -> Judged:
                 sentence = (
                     f"{address} lies in the subnet of {network.name}, {text}: packets for it never leave that network."
                 )
-                mend = f"docker network create -d {network.driver} --subnet ANOTHER {network.name}-2"
+                mend = command_line(
+                    "docker network create -d", network.driver, "--subnet", "ANOTHER", f"{network.name}-2"
+                )
                 return failed(NETWORK, pair.fault(Cause.SUBNET_OVERLAP, sentence, mend))
     if not inside.outside:
         names = [n.name for id in pair.a.addresses if (n := pair.snapshot.networks.get(id)) is not None]
         sentence = f"{pair.a.name} is on internal networks only, from which nothing leads outside."
         source = pair.seen.source.service
-        mend = f"docker service update --network-add NETWORK {source.name}" if source is not None else ""
+        mend = command_line("docker service update --network-add NETWORK", source.name) if source is not None else ""
         return failed(NETWORK, pair.fault(Cause.INTERNAL_NETWORK, sentence, mend, "", f"it is on {listing(names)}"))
     return passed(
         NETWORK, f"by {way.interface} and {way.gateway or 'directly'}" if way is not None else "it has a way out"
@@ -152,7 +155,7 @@ def _published(pair: Pair) -> Judged:
         return failed(PUBLISHED, pair.fault(Cause.NOT_LISTENING, sentence, node=_place(pair)))
     near = [one for one in relations(pair.snapshot).ports if one.target == pair.port or one.port == pair.port]
     where = f"; {near[0].name} has it at {near[0].port}{_places(pair, near[0])}" if near else ""
-    mend = f"docker service update --publish-add {pair.port} SERVICE"
+    mend = command_line("docker service update --publish-add", pair.port, "SERVICE")
     sentence = f"Nobody publishes port {pair.port} on {_place(pair)}{where}."
     return failed(PUBLISHED, pair.fault(Cause.PORT_NOT_PUBLISHED, sentence, mend, node=_place(pair)))
 
@@ -206,7 +209,7 @@ def dropped(pair: Pair, node_id: str) -> Fault | None:
             return pair.fault(
                 Cause.FIREWALL,
                 f"A rule in the packet filter of {name} {'drops' if 'DROP' in rest else 'refuses'} port {pair.port}.",
-                f"iptables -t {table} -D {chain} {rest}",
+                delete_rule(table, chain, rest),
                 name,
                 f"{packets} packets met it while this was tried",
                 node=name,
@@ -271,7 +274,7 @@ def _listener(pair: Pair) -> Judged:
     inner = [Pair(pair.seen, pair.a, one, publication.target, pair.rules) for one in behind]
     if not inner and service is not None:
         sentence = f"No task of {service.name} runs behind port {pair.port}."
-        mend = f"docker service scale {service.name}=1"
+        mend = command_line("docker service scale", f"{service.name}=1")
         return failed(target.LISTENER, pair.fault(Cause.NO_RUNNING_TASK, sentence, mend))
     for one in inner:
         hop, fault = target.judge_listener(one)

@@ -11,6 +11,7 @@ from backends.faults.node import opening
 from backends.faults.rules import faults
 from backends.inside import answers
 from backends.model import Network, Snapshot
+from backends.quoting import command_line
 from backends.trace.ends import End, Spot
 from backends.trace.evidence import MOST, Evidence, common, names_of, virtual
 from backends.trace.report import Hop, Result
@@ -130,9 +131,9 @@ class Pair:
                 yield one
 
 
-def inside(spot: Spot) -> str:
-    """Returns the head of a command that runs in the network of a container."""
-    return f"nsenter -t $(docker inspect -f '{{{{.State.Pid}}}}' {spot.id[:12]}) -n"
+def inside(spot: Spot, command: str) -> str:
+    """Makes a command run in the network of a container."""
+    return f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', spot.id[:12])}) -n " + command
 
 
 def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> Judged:

@@ -8,6 +8,7 @@ from backends.faults import between
 from backends.faults.fault import Cause, Fault
 from backends.inside import answers
 from backends.joining.ports import GOSSIP_PORT
+from backends.quoting import command_line
 from backends.state.wording import listing, plural
 from backends.trace.evidence import LOOPBACK, SMALL
 from backends.trace.pair import Judged, Pair, failed, inside, passed, unknown
@@ -47,7 +48,7 @@ def judge_virtual(pair: Pair) -> Judged:
     fault = pair.fault(
         cause,
         f"The virtual address {address} of {pair.target.name} does not answer on {node}; its tasks do.",
-        f"docker service update --endpoint-mode dnsrr {pair.target.name}",
+        command_line("docker service update --endpoint-mode dnsrr", pair.target.name),
         "",
         f"{address}: {call.result}",
         node=node,
@@ -85,7 +86,12 @@ def cut_off(pair: Pair, id: str = "") -> Fault | None:
         return pair.fault(Cause.FIREWALL, sentence, mend, b, said)
     sentence = f"{a} finds no way to {b}, {address}: {call.result}."
     return pair.fault(
-        Cause.NO_ROUTE, sentence, f"ip route get {address}", a, f"{listing(near) or 'we'} can reach it", node=a
+        Cause.NO_ROUTE,
+        sentence,
+        command_line("ip route get", address),
+        a,
+        f"{listing(near) or 'we'} can reach it",
+        node=a,
     )
 
 
@@ -186,8 +192,8 @@ def judge_vxlan(pair: Pair) -> Judged:
         if pair.networks and pair.networks[0].options.get("com.docker.network.bridge.enable_icc") == "false":
             name = pair.networks[0].name
             sentence = f"{name} keeps its containers apart: it was made with enable_icc=false."
-            mend = f"docker network create {name}-2; docker network connect {name}-2 {pair.a.name}; "
-            mend += f"docker network connect {name}-2 {pair.b.name}"
+            connect = (command_line("docker network connect", f"{name}-2", end.name) for end in (pair.a, pair.b))
+            mend = "; ".join((command_line("docker network create", f"{name}-2"), *connect))
             return failed(VXLAN, pair.fault(Cause.FIREWALL, sentence, mend, pair.node(pair.a)))
         sentence = f"{pair.b.name} does not answer {pair.a.name}, though both are on {pair.node(pair.a)}."
         return failed(VXLAN, pair.fault(Cause.FIREWALL, sentence, node=pair.node(pair.a)))
@@ -210,7 +216,7 @@ def _stale(pair: Pair) -> Fault | None:
     return pair.fault(
         Cause.STALE_NEIGHBOUR,
         f"{pair.a.name} remembers a wrong hardware address for {pair.address}, {pair.b.name}.",
-        f"{inside(pair.a)} ip neigh flush all",
+        inside(pair.a, "ip neigh flush all"),
         pair.node(pair.a),
         f"its neighbour entry is {found}, {pair.b.name} has {right}",
         node=pair.node(pair.a),
@@ -314,7 +320,9 @@ def judge_size(pair: Pair) -> Judged:
         Cause.MTU,
         f"Packets of {size} bytes from {pair.a.name} do not reach {pair.b.name}, those of {most} do: "
         "connections open, and then hang.",
-        f"docker network create -d overlay --opt com.docker.network.driver.mtu={most} {network}-{most}",
+        command_line(
+            "docker network create -d overlay --opt", f"com.docker.network.driver.mtu={most}", f"{network}-{most}"
+        ),
         "",
         *links,
         told,

@@ -8,6 +8,7 @@ from typing import Any
 
 from backends.faults.fault import Fault, Where
 from backends.inside.entrance import Entered
+from backends.redaction import redacted_text
 
 #: Hop that decides: whether the connection was made.
 PORT = "port"
@@ -39,6 +40,10 @@ class Hop:
     details: tuple[str, ...] = ()
     """More lines of evidence."""
     ms: float = 0.0
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "evidence", redacted_text(self.evidence))
+        object.__setattr__(self, "details", tuple(map(redacted_text, self.details)))
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import time
 
 from backends.faults.fault import Cause, Fault
-from backends.faults.node import rules
+from backends.faults.node import delete_rule, rules
 from backends.inside import answers
 from backends.model import Task
+from backends.quoting import command_line
 from backends.state.judged import services_health
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -40,7 +41,7 @@ def judge_task(pair: Pair) -> Judged:
         fault = pair.fault(
             Cause.NOT_HEALTHY_YET,
             f"{name} runs, but its health check has not passed: until then no name leads to it.",
-            f"docker inspect -f '{{{{json .State.Health}}}}' {one.container_id[:12]}",
+            command_line("docker inspect -f", "{{json .State.Health}}", one.container_id[:12]),
             node,
             f"{name} is starting on {node}",
             node=node,
@@ -73,7 +74,9 @@ def judge_task(pair: Pair) -> Judged:
     fault = pair.fault(
         Cause.NO_RUNNING_TASK,
         f"No task of {service.name} runs{f': {health.reason}' if health is not None and health.reason else ''}.",
-        f"docker service scale {service.name}=1" if not service.replicas else f"docker service logs {service.name}",
+        command_line("docker service scale", f"{service.name}=1")
+        if not service.replicas
+        else command_line("docker service logs", service.name),
         "",
         (health.error if health is not None else "") or _last_error(tasks),
     )
@@ -92,7 +95,7 @@ def _start(pair: Pair) -> tuple[str, str]:
     """Returns the command that starts a container, and the node that it is on."""
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
     return (
-        (f"docker start {container.name}", pair.seen.view.name(container.node_id))
+        (command_line("docker start", container.name), pair.seen.view.name(container.node_id))
         if container is not None
         else ("", "")
     )
@@ -117,7 +120,9 @@ def judge_port(pair: Pair) -> Judged:
     if "reset" in call.result:
         assert pair.b is not None  # else there is no address to call
         sentence = f"{pair.b.name} takes connections to port {pair.port}, and ends them at once."
-        fault = pair.fault(Cause.NO_ANSWER, sentence, f"docker logs --tail 50 {pair.b.id[:12]}", pair.node(pair.b))
+        fault = pair.fault(
+            Cause.NO_ANSWER, sentence, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b)
+        )
         return failed(PORT, fault, f"{where}: {call.result}")
     ping = pair.seen.ping(pair.a, pair.address)
     if protocol == "UDP" and call.result == "silent":
@@ -145,7 +150,7 @@ def _silent(pair: Pair) -> Fault:
         return pair.fault(
             Cause.CHECKSUM_OFFLOAD,
             f"TCP packets from {pair.node(pair.a)} are dropped on {node} as damaged; others arrive.",
-            f"ethtool -K {card.name if card is not None else 'eth0'} tx-checksum-ip-generic off",
+            command_line("ethtool -K", card.name if card is not None else "eth0", "tx-checksum-ip-generic", "off"),
             pair.node(pair.a),
             f"{errors} packets with a wrong checksum in {pair.b.name}",
             "the card, or the virtual one of a hypervisor, computes checksums of VXLAN packets wrongly",
@@ -183,7 +188,7 @@ def _filtered(pair: Pair) -> Fault | None:
                     Cause.FIREWALL,
                     f"A packet filter in {spot.name} {does} what "
                     f"{'comes' if spot is pair.b else 'goes'} to port {pair.port}.",
-                    f"{inside(spot)} iptables -t {table} -D {chain} {rest}",
+                    inside(spot, delete_rule(table, chain, rest)),
                     node,
                     f"{packets} packets met it while this was tried",
                     node=node,
@@ -246,7 +251,7 @@ def judge_listener(pair: Pair) -> Judged:
     young = f"; it started {target.seconds:.0f} s ago" if target.seconds < 60 else ""
     what = f"on port {pair.port} " if pair.port else ""
     sentence = f"Nobody listens {what}in {name}{young}."
-    mend = f"docker logs {pair.b.id[:12]}"
+    mend = command_line("docker logs", pair.b.id[:12])
     return failed(LISTENER, pair.fault(Cause.NOT_LISTENING, sentence, mend, node, node=node))
 
 
@@ -257,11 +262,11 @@ def _frozen_fault(pair: Pair) -> Fault:
     after = pair.seen.after.get(pair.b.id)
     if (after is not None and after.stopped) or (pair.inside is not None and pair.inside.stopped):
         sentence = f"{name} is frozen: it takes connections, and never answers them."
-        mend = f"docker unpause {id} || docker kill -s CONT {id}"
+        mend = command_line("docker unpause", id) + command_line(" || docker kill -s CONT", id)
         return pair.fault(Cause.PROCESS_FROZEN, sentence, mend, node, node=node)
     what = "reads no packets" if pair.seen.protocol == "udp" else "accepts no connections"
     sentence = f"The program in {name} {what}: those that came wait in its queue."
-    return pair.fault(Cause.PROCESS_FROZEN, sentence, f"docker logs --tail 50 {id}", node, node=node)
+    return pair.fault(Cause.PROCESS_FROZEN, sentence, command_line("docker logs --tail 50", id), node, node=node)
 
 
 def _refusing(pair: Pair, listeners: list[answers.Socket]) -> Fault:
@@ -290,8 +295,8 @@ def _republish(pair: Pair, port: int) -> str:
     found = next((one for one in service.ports if one.target == pair.port), None) if service is not None else None
     if service is None or found is None or not found.published:
         return ""
-    old, new = f"{found.published}:{found.target}", f"published={found.published},target={port}"
-    return f"docker service update --publish-rm {old.partition(':')[2]} --publish-add {new} {service.name}"
+    new = f"published={found.published},target={port}"
+    return command_line("docker service update --publish-rm", found.target, "--publish-add", new, service.name)
 
 
 def _shown(one: answers.Socket) -> str:

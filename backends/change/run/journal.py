@@ -20,10 +20,10 @@ from uuid import uuid4
 import msgspec
 
 from backends import folders
-from backends.change.cli.secrets import redacted_text
 from backends.change.line import redacted_line
 from backends.change.request import Request
 from backends.model import Key, Kind, Snapshot
+from backends.redaction import redacted_text
 
 #: Format in each line. Lines of format 1 lack it, and the ID of their swarm.
 FORMAT = 2

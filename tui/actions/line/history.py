@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from backends import folders
+from backends.redaction import redacted_text
 from tui.frame.line_edit import is_typed
 
 #: Lines kept, in memory and in the file.
@@ -21,10 +22,6 @@ def _is_plain(line: str) -> bool:
 
 def worth_keeping(line: str) -> bool:
     """Tells whether a line may be kept: one with a value of a name like PASSWORD, TOKEN or KEY may not."""
-    if "=" not in line and "SWM" not in line:
-        return True
-    from backends.change.cli.secrets import redacted_text
-
     return redacted_text(line) == line
 
 

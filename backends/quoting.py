@@ -1,0 +1,39 @@
+"""Turns argument lists into shell commands. Every command that is shown or copied is quoted here."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterable
+from typing import LiteralString
+
+#: A terminal acts on these before the shell sees any quote: a pasted ``^U`` deletes the line up to it.
+_CONTROL = re.compile(r"[\x00-\x09\x0b-\x1f\x7f-\x9f]")
+_ESCAPED = re.compile(r"[\x00-\x1f\x7f-\x9f'\\]")
+
+
+def quote(word: str) -> str:
+    """Quotes one argument. One with control characters is written as ``$'…'``."""
+    if not _CONTROL.search(word):
+        return shlex.quote(word)
+    return f"$'{_ESCAPED.sub(_escape, word)}'"
+
+
+def join(words: Iterable[str]) -> str:
+    """Quotes an argument list."""
+    return " ".join(map(quote, words))
+
+
+def command_line(start: LiteralString, *arguments: str | int) -> str:
+    """Appends quoted arguments to fixed text: ``command_line("docker service logs", name)``."""
+    return " ".join((start, *(quote(str(argument)) for argument in arguments)))
+
+
+def over_ssh(arguments: Iterable[str], command: str) -> str:
+    """Prefixes a quoted command with ``ssh`` and its arguments. Two shells read it then, so quotes are quoted again."""
+    return " ".join((command_line("ssh", *arguments), quote(command) if "'" in command else command))
+
+
+def _escape(match: re.Match[str]) -> str:
+    code = ord(match[0])
+    return f"\\x{code:02x}" if code < 0x80 else f"\\u{code:04x}"

@@ -1,0 +1,153 @@
+"""Planted secrets never survive redaction, other text does, and no input takes more than linear time."""
+
+from __future__ import annotations
+
+import json
+import logging
+import random
+import shlex
+import string
+import time
+from pathlib import Path
+
+import pytest
+
+from backends.change.cli.secrets import lacks_secret, without_secret
+from backends.change.line import parse_words, redacted_line
+from backends.change.request import Request
+from backends.change.steps import ApiCall
+from backends.faults.fault import Cause, Fault
+from backends.redaction import redacted_text, redacted_word, redacted_words
+from backends.trace.report import Hop, Result
+from tui.actions.line.history import worth_keeping
+from tui.logfile import LogFile
+
+#: Texts with a place for a secret, and the characters besides letters and digits that it may have there.
+PLACES = [
+    ("DB_PASSWORD={}", "/@:+=!#%&,;$"),
+    ("run with api.key={} and go on", "/@:+!#%&,;$"),
+    ("o=username=u,password={},vers=3", "/@:+!#%"),
+    ("Server=db;Pwd={};Database=x", "/@:+!#%"),
+    ('JAVA_OPTS=-Xmx1g -Ddb.password="{}" -Da=b', " /@,;&='"),
+    ("env 'API_TOKEN={}' app", ' /@,;&="'),
+    ("password = {}", "/@:+"),
+    ('CONF={{"user":"u","password":"{}"}}', " /@,;&=:'}"),
+    ('{{"auth": {{"client_secret" : "{}"}}}}', " /@,;&=:'}"),
+    ('"{{\\"token\\":\\"{}\\"}}"', " /@,;&=:"),
+    ("{{'api_key': '{}'}}", " /@,;&=:"),
+    ("db:\n  password: {}\n  user: u", " /@,;&=:"),
+    ("log option splunk-token: {}", "/@+="),
+    ("curl -H 'Authorization: Basic {}' localhost", "/+="),
+    ("curl -H 'X-Any: Bearer {}' localhost", "/+=.-"),
+    ("OPTS=--password {}", "/@:+=!"),
+    ("redis-server --requirepass '{}' --port 1", " /@,;&="),
+    ('["redis-server", "--requirepass", "{}"]', " /@,;&="),
+    ("mysqladmin ping -uroot -p{}", "/@:+=!"),
+    ("/usr/bin/redis-cli -a {} ping", "/@:+=!"),
+    ("curl -fsu x -u bob:{} localhost", "/@+!"),
+    ("URL=postgres://u:{}@h/db", "/@:+=!#%&,;?"),
+    ("go to the proxy http://bob@corp:{}@proxy:3128, which", "/@:+!#%"),
+    ("redis://:{}@a:1,redis://b:2", "/:+!"),
+    ("HTTP_PROXY=bob:{}@proxy:3128", "/@:+!="),
+    ("https://{}@example.org/repo.git", "_-"),
+    ("https://example.org/?a=1&access_token={}&b=2", "%-_"),
+    ("join with SWMTKN-1-{} now", "-"),
+    ("CERT=-----BEGIN RSA PRIVATE KEY-----\n{}\n-----END RSA PRIVATE KEY-----", "\n/+="),
+]
+
+
+def request_of(*words: str) -> Request:
+    request = parse_words(["docker", *words])
+    assert isinstance(request, Request), request
+    return request
+
+
+@pytest.mark.parametrize(("place", "characters"), PLACES)
+def test_no_part_of_a_planted_secret_survives(place: str, characters: str) -> None:
+    rng = random.Random(place)
+    for _ in range(25):
+        # GIVEN a secret with awkward characters between two markers
+        middle = "".join(rng.choices(string.digits + characters * 3, k=rng.randrange(6)))
+        text = place.format(f"LEAK{middle}7KAEL")
+        container = {"Env": [f"A={text}"], "Args": ["-c", text], "Labels": {"a": text}}
+        # WHEN it goes each of the ways out
+        outputs = [
+            redacted_text(text),
+            redacted_text(f"Something failed.\n{text}\nTry again."),
+            redacted_line(request_of("service", "create", "-e", f"A={text}", "--health-cmd", text, "img", text)),
+            json.dumps(ApiCall("POST", "/services/create", {"TaskTemplate": {"ContainerSpec": container}}).as_json()),
+            repr(Fault(Cause.HTTP_PROXY, text, evidence=(text,))),
+            repr(Hop("port", Result.FAIL, text, (text,))),
+        ]
+        # THEN neither end of it is left, and a second pass changes nothing
+        assert not [output for output in outputs if "LEAK" in output or "KAEL" in output], text
+        assert redacted_text(outputs[0]) == outputs[0]
+        assert not worth_keeping(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("o=username=u,password=a,vers=3", "o=username=u,password=***,vers=3"),
+        ('{"password":"a b","user":"u"}', '{"password":"***","user":"u"}'),
+        ("--args 'redis-server --requirepass a' web", "--args 'redis-server --requirepass ***' web"),
+        ("--env 'PASSWORD=a b' --env B=1", "--env 'PASSWORD=***' --env B=1"),
+        ("HTTP_PROXY=http://bob:a@proxy:3128, and more", "HTTP_PROXY=http://bob:***@proxy:3128, and more"),
+    ],
+)
+def test_the_text_around_a_secret_stays(text: str, expected: str) -> None:
+    assert redacted_text(text) == expected
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "docker service create --with-registry-auth --secret db --secret-add b --constraint node.labels.key==a nginx",
+        "docker login --password-stdin registry:5000",
+        f"registry:5000/app:1.2@sha256:{'a' * 64}",
+        "ssh://ops@worker-1:2222 and http://web:8080/path",
+        "net.core.somaxconn=1024",
+        "MYSQL_ROOT_PASSWORD_FILE=/run/secrets/db",
+        "secret not found: db; invalid join token: too short; --token is required",
+        "mkdir -p data; mysql -p",
+        "DB_PASSWORD: *** → ***.",
+    ],
+)
+def test_text_without_secrets_stays(text: str) -> None:
+    assert redacted_text(text) == text
+
+
+def test_an_argument_is_hidden_as_a_whole() -> None:
+    assert redacted_word("DB_PASSWORD=a b,c=d") == "DB_PASSWORD=***"
+    words = ["/bin/mysql", "-pa b", "--password", "c d", "--tls-auth", "--port", "1"]
+    assert redacted_words(words) == ["/bin/mysql", "-p***", "--password", "***", "--tls-auth", "--port", "1"]
+
+
+@pytest.mark.parametrize("text", ["app --password 'a b'", 'app -Dpassword="a"', "mysql -pa", "pg://u:a/b@h"])
+def test_a_redacted_draft_is_not_sent_with_its_stars(text: str) -> None:
+    assert lacks_secret(without_secret(text, None), None)
+    assert not lacks_secret(text, None)
+
+
+def test_the_log_file_has_no_secrets(tmp_path: Path) -> None:
+    handler = LogFile(str(tmp_path / "log"))
+    error = ValueError("cannot reach http://bob:LEAK@proxy")
+    arguments = (shlex.quote("TOKEN=LEAK LEAK"),)
+    handler.emit(logging.LogRecord("x", logging.ERROR, "", 0, "sent %s", arguments, (ValueError, error, None)))
+    handler.close()
+    text = (tmp_path / "log").read_text()
+    assert "LEAK" not in text
+    assert "http://bob:***@proxy" in text
+
+
+def test_long_input_takes_linear_time() -> None:
+    # GIVEN long runs of each piece that a pattern looks for, and of random mixtures
+    pieces = ["ab12", "a.", "a:", "://", "a://b:", "@", "=a:", "key=", "key=x'", "'key=", '"key":[', "key ", " ", "\\"]
+    pieces += ["--key ", '"', "key:", "a-key: ", "\n", "SWMTKN", "-----BEGIN ", ",a", "'key='", "-key'", "a_"]
+    rng = random.Random(0)
+    for piece in (*pieces, *("".join(rng.choices(pieces, k=3)) for _ in range(10))):
+        text = f"key{piece * (25_000 if piece == 'ab12' else 30_000 // len(piece))}@"
+        start = time.process_time()
+        redacted_words([f"-a {text}"])
+        # THEN each takes a few hundredths of a second; a quadratic pattern takes many seconds
+        assert time.process_time() - start < 2, piece
