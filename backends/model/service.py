@@ -154,6 +154,8 @@ class Service(Value, frozen=True, kw_only=True):
     previous_image: str = ""
     """Image of the spec before the last change; empty where there is none."""
     force_update: int = 0
+    iteration: int = 0
+    """The current run of a job: every update starts another one."""
     created: float | None = None
     updated: float | None = None
 

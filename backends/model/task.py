@@ -33,6 +33,8 @@ class Task(Value, frozen=True, kw_only=True):
     node_id: str = ""
     slot: int = 0
     """0 for tasks of global services."""
+    iteration: int = 0
+    """The run of its job."""
     state: str = "new"
     desired_state: str = "running"
     message: str = ""

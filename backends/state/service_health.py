@@ -40,7 +40,7 @@ class ServiceHealth(Struct, frozen=True):
     """The state of a service."""
 
     word: str
-    """``failing pending degraded updating starting healthy stopped``, for jobs also ``running complete``."""
+    """``failing pending degraded updating starting healthy stopped``; ``running complete`` if its tasks end."""
     running: int
     wanted: int
     reason: str = ""
@@ -139,6 +139,9 @@ def service_health(
             running = seen
     wanted = wanted_tasks(service, nodes, tasks)
     failed = [t for t in tasks or () if t.failed and _failed_at(t) >= now - FAILURE_WINDOW]
+    if failed:
+        superseded = _superseded(service, slots)
+        failed = [t for t in failed if t.id not in superseded and t.iteration == service.iteration]
     failed.sort(key=_failed_at)
     error = _error(failed[-1]) if failed else ""
     until = _failed_at(failed[0]) + FAILURE_WINDOW if failed else None
@@ -164,6 +167,8 @@ def service_health(
         stopped = "scaled to 0" if not running else f"scaled to 0, {running} still running"
         return replace(base, word="stopped", reason=stopped)
     count = f"{running} of {wanted} replicas"
+    if running < wanted and (done := len(completed_tasks(service, tasks or (), nodes))) and running + done >= wanted:
+        return _one_shot(base, service, done)
     # The oldest kept failure is not the first one where older ones were dropped, and moves with each new one.
     first = _failed_at(failed[0]) if failed and not at_least else None
     if running < wanted and failed:
@@ -185,7 +190,7 @@ def service_health(
         reason = count if tasks is not None else f"{count}; its tasks are not read yet"
         changed = max((t.since or t.created or 0.0 for t in tasks or ()), default=None)
         return replace(base, word="starting", reason=reason, since=changed)
-    settles = _settles(slots, now)
+    settles = _settles(slots, failed, now)
     if settles is not None:
         reason = f"{count} {'runs' if running == 1 else 'run'} again; {_failures(slots, failed, at_least, nodes)}"
         until = settles if until is None else min(settles, until)
@@ -193,11 +198,45 @@ def service_health(
     return replace(base, reason=count if running == wanted else f"{running} run, {wanted} wanted")
 
 
-def _settles(slots: Sequence[SlotHealth], now: float) -> float | None:
+def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
+    """IDs of tasks from before the service's last change, whose failures say nothing about its current spec."""
+    if service.update is not None:
+        start = service.update.started or 0.0
+        return {t.id for s in slots for t in s.past if (t.created or start) < start}
+    # A change without a rollout, such as scaling: replicas that had recovered by then.
+    limit = (service.updated or 0.0) - SETTLING
+    recovered = (s for s in slots if s.word == "running" and s.current and (s.current.since or limit) < limit)
+    return {t.id for s in recovered for t in s.past}
+
+
+def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
+    """The newest task of each replica that exited with 0 and is not going to be restarted. Not for jobs."""
+    always = service.restart.condition == "any"
+    if always and not service.restart.max_attempts:
+        return []
+    newest = {(t.slot, "" if t.slot else t.node_id): t for t in sorted(tasks, key=lambda t: t.created or 0.0)}
+    # Swarm sets the desired state and creates the successor in one transaction: without one, the attempts are used up.
+    final = ("shutdown",) if always else ("shutdown", "running")
+    done = [t for t in newest.values() if t.state == "complete" and t.desired_state in final]
+    return [t for t in done if t.slot or ((node := nodes.get(t.node_id)) is not None and node.takes_tasks)]
+
+
+def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth:
+    """Judges a service whose missing replicas have all completed."""
+    reason = f"{min(done, base.wanted)} of {base.wanted} completed"
+    if service.ports:  # a server that was stopped exits with 0, too
+        return replace(base, word="degraded", reason=f"{reason} and not restarted, although it publishes ports")
+    if base.running:
+        return replace(base, word="running", reason=f"{reason}, {base.running} running")
+    return replace(base, word="complete", reason=reason)
+
+
+def _settles(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
     """Returns the time at which the last replica that failed repeatedly counts as recovered; ``None`` where none is
     settling."""
     # Also of a task that did not run yet when it was read: newer counts say that it does.
-    again = (s.current for s in slots if s.failures > 1 and s.current)
+    ids = {t.id for t in failed}
+    again = (s.current for s in slots if s.failures > 1 and s.current and any(t.id in ids for t in s.past))
     starts = (task.since for task in again if task.state == "running" or _meant(task))
     ends = [at + SETTLING for at in starts if at is not None and now < at + SETTLING]
     return max(ends, default=None)
@@ -217,6 +256,10 @@ def wanted_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[Ta
     """
     if service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         return service.replicas if service.replicas is not None else service.desired
+    if service.mode is Mode.GLOBAL_JOB:
+        # The engine's count leaves out the tasks that have completed, and those that failed for good.
+        used = {t.node_id for t in tasks or () if t.iteration == service.iteration and (_meant(t) or t.failed)}
+        return len(used) or service.desired + service.completed
     held = {t.node_id for t in tasks or () if _meant(t)}
     if service.mode is Mode.GLOBAL and nodes:
         constraints = [c for c in map(parse_constraint, service.constraints) if c is not None]
@@ -235,7 +278,8 @@ def _error(task: Task) -> str:
 
 
 def _failures(slots: Sequence[SlotHealth], failed: Sequence[Task], at_least: bool, nodes: Mapping[str, Node]) -> str:
-    bad = [s for s in slots if s.failures]
+    ids = {t.id for t in failed}
+    bad = [s for s in slots if any(t is not None and t.id in ids for t in (s.current, *s.past))]
     number = f"at least {times(len(failed))}" if at_least else times(len(failed))
     if bad and bad[0].slot:
         names = listing([str(s.slot) for s in bad], most=6)
@@ -285,7 +329,9 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
 def _job(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, waiting: Sequence[Task]) -> ServiceHealth:
     done = service.completed
     if tasks is not None:
-        done = max(done, sum(1 for t in tasks if t.state == "complete" and _meant(t)))
+        done = max(
+            done, sum(1 for t in tasks if t.state == "complete" and _meant(t) and t.iteration == service.iteration)
+        )
     count = f"{done} of {base.wanted} completed"
     if base.wanted and done >= base.wanted:
         return replace(base, word="complete", reason=count)

@@ -198,6 +198,7 @@ def _service(s: ServiceWire) -> Service:
         update=_update(s.UpdateStatus),
         previous_image=image_of(s.PreviousSpec.TaskTemplate) if s.PreviousSpec else "",
         force_update=task.ForceUpdate,
+        iteration=s.JobStatus.JobIteration.Index if s.JobStatus and s.JobStatus.JobIteration else 0,
         created=rfc3339.parse(s.CreatedAt),
         updated=rfc3339.parse(s.UpdatedAt),
     )

@@ -256,6 +256,10 @@ class ServiceStatusWire(Wire):
     CompletedTasks: int = 0
 
 
+class JobStatusWire(Wire):
+    JobIteration: Version | None = None
+
+
 class ServiceWire(Wire):
     """Row of ``GET /services``."""
 
@@ -268,3 +272,4 @@ class ServiceWire(Wire):
     Endpoint: EndpointWire | None = None
     UpdateStatus: UpdateStatusWire | None = None
     ServiceStatus: ServiceStatusWire | None = None
+    JobStatus: JobStatusWire | None = None

@@ -59,6 +59,7 @@ class _Task(Wire):
     Spec: _TaskSpec | None = None
     ServiceID: str = ""
     Slot: int = 0
+    JobIteration: Version | None = None
     NodeID: str = ""
     Status: _TaskStatus | None = None
     DesiredState: str = "running"
@@ -101,6 +102,7 @@ def tasks(data: bytes) -> list[Task]:
                 service_id=share(t.ServiceID),
                 node_id=share(t.NodeID),
                 slot=t.Slot,
+                iteration=t.JobIteration.Index if t.JobIteration else 0,
                 state=share(status.State),
                 desired_state=share(t.DesiredState),
                 message=share(status.Message),

@@ -26,11 +26,12 @@ from backends.change.request import Request
 from backends.change.run.bound import Bound, BoundEngine, bind, gone, keys_of, meanwhile, named
 from backends.change.run.journal import Ending, Journal, JournalEntry, begun
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.progress import pull
 from backends.change.run.report import ChangeResult, end_of, subject
 from backends.change.run.send import look_again, send
 from backends.change.run.watch import Goal, is_watched, told, watch_all, watches
-from backends.change.service.convergence import Convergence
+from backends.change.service.convergence import Convergence, Progress
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
@@ -297,11 +298,15 @@ class Changer:
         ever for an engine that does not answer. The caller sees to it that what ``watch.wanted`` says is fresh."""
         standings: tuple[Convergence, ...] = ()
         said = ""
+        check = OverwriteCheck(prepared.compiled, outcome, self.engine, lambda: self.cluster.snapshot)
         try:
             async with contextlib.aclosing(
                 watch_all(goals, self.cluster, clock=self.clock, patient=patient)
             ) as standing:
                 async for standings in standing:
+                    if overwritten := await check.message(final=all(each.progress.ended for each in standings)):
+                        standings = (Convergence(Progress.OVERWRITTEN, overwritten),)
+                        break
                     text = told(goals, standings)
                     if text and text != said:
                         said = text

@@ -13,7 +13,7 @@ from backends.change.service.convergence import Convergence, Progress
 from backends.change.spec import nested
 from backends.change.steps import Compiled, SpecChange
 from backends.change.verbs import verb_of
-from backends.state.wording import listing
+from backends.state.wording import listing, plural
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +43,7 @@ class ChangeResult:
         return self.ending in (Ending.DONE, Ending.TAKEN)
 
 
-_BAD = (Progress.PAUSED, Progress.ROLLED_BACK, Progress.FAILED, Progress.GONE)
+_BAD = (Progress.PAUSED, Progress.ROLLED_BACK, Progress.FAILED, Progress.GONE, Progress.OVERWRITTEN)
 
 
 def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence] = ()) -> ChangeResult:
@@ -55,7 +55,7 @@ def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence
     bad = next((one for one in standings if one.progress in _BAD), None)
     seconds = max((one.took for one in standings), default=0.0)
     if bad is not None:
-        done_for = bad.progress in (Progress.ROLLED_BACK, Progress.GONE)
+        done_for = bad.progress in (Progress.ROLLED_BACK, Progress.GONE, Progress.OVERWRITTEN)
         rolled = done_for or not any(map(_restarts, compiled.targets))
         hint = "" if rolled else "docker service rollback undoes it."
         return ChangeResult(Ending.FAILING, bad.sentence, outcome, seconds, hint)
@@ -68,6 +68,8 @@ def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence
     if is_watched(compiled.request) and (not standings or any(not one.progress.ended for one in standings)):
         return ChangeResult(Ending.TAKEN, f"{name} {done(compiled)}; it continues in the background", outcome, seconds)
     took = f" in {_seconds(seconds)}" if standings else ""
+    completed = sum(standing.completed for standing in standings)
+    took += f"; {plural(completed, 'task')} completed" if completed else ""
     return ChangeResult(Ending.DONE, f"{name} {done(compiled)}{took}", outcome, seconds)
 
 

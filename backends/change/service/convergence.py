@@ -12,7 +12,7 @@ from enum import StrEnum
 
 from backends.model import Kind, Service, Snapshot, Task
 from backends.state.relations import relations
-from backends.state.service_health import wanted_tasks
+from backends.state.service_health import completed_tasks, wanted_tasks
 from backends.state.wording import duration, listing, plural
 
 
@@ -29,6 +29,8 @@ class Progress(StrEnum):
     """No task runs, and no more are tried."""
     GONE = "gone"
     """The service was removed meanwhile."""
+    OVERWRITTEN = "overwritten"
+    """Somebody else replaced the values that it set."""
     LOST = "lost"
     """The engine has not answered for long: the state is unknown."""
 
@@ -74,6 +76,8 @@ class Convergence:
     """Seconds until it has to be judged again although nothing changes; ``None`` waits for a change."""
     took: float = 0.0
     """Seconds from sending until all tasks ran, without the time for which they were watched then."""
+    completed: int = 0
+    """Replicas that exited with 0 and are not restarted; they count as ``running``."""
 
 
 _Facts = tuple[int, int, tuple[str, ...], str]
@@ -89,7 +93,7 @@ def judge(
         if elapsed < _UNSEEN and watch.version == 0 and seen is None:
             return Convergence(Progress.WORKING, "Waiting for the service to appear.", wait=_UNSEEN - elapsed)
         return Convergence(Progress.GONE, "The service is gone.")
-    tasks = relations(snapshot).tasks_of(service.id)
+    tasks = [t for t in relations(snapshot).tasks_of(service.id) if t.iteration == service.iteration]
     if service.version <= watch.version:
         before = (0, _wanted(service, snapshot), (), _waiting(service, tasks, watch))
         return Convergence(Progress.WORKING, f"Waiting for {service.name} to change.", *before)
@@ -101,9 +105,17 @@ def judge(
     running = sum(1 for t in fresh if t.state == "running" and t.desired_state == "running")
     if not watch.replaces and not _tasks_known(service, snapshot) and service.has_counts:
         running = service.running
-    facts = (running, _wanted(service, snapshot), _failures(fresh), _waiting(service, tasks, watch))
+    wanted = _wanted(service, snapshot)
+    # Earlier failures belong to an earlier spec, unless they are all that is left of the service.
+    alive = any(not t.is_over for t in tasks)
+    relevant = [t for t in fresh if not (alive and t.is_over and t.id in watch.old_tasks)]
+    completed = [t for t in completed_tasks(service, tasks, snapshot.nodes) if _is_new(t, watch)]
+    done = 0 if service.is_job else max(0, min(len(completed), wanted - running))
+    facts = (running + done, wanted, _failures(relevant), _waiting(service, tasks, watch))
     if service.is_job:
         return _job(service, fresh, facts)
+    if done and (standing := _one_shot(service, ours, fresh, facts, done, elapsed)) is not None:
+        return standing
     if ours in _ROLLOUT_WORDS:
         return _under_way(ours, service, watch, facts)
     if watch.replaces and ours is None and watch.started_before is not None:
@@ -112,7 +124,8 @@ def judge(
         )
     # The swarm itself has watched the tasks of a rollout that it calls complete.
     left = 0.0 if ours == "completed" else _monitor(service) - steady
-    return _counted(service, watch, tasks, facts, left, _leaving(tasks, snapshot))
+    tried = sum(t.failed for t in relevant)
+    return replace(_counted(service, facts, left, tried, alive, _leaving(tasks, snapshot)), completed=done)
 
 
 #: A rollout is marked in the service within this many seconds; later there was nothing to replace.
@@ -142,6 +155,32 @@ def _under_way(state: str, service: Service, watch: Watch, facts: _Facts) -> Con
     if state == "rollback_completed":
         return Convergence(Progress.CONVERGED, f"{service.name} is rolled back.", *facts)
     return Convergence(Progress.WORKING, f"{service.name} is {word}: {running} of {wanted} tasks replaced.", *facts)
+
+
+def _one_shot(
+    service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
+) -> Convergence | None:
+    """Judges a service of which ``done`` replicas have completed; ``None`` where the usual rules apply.
+
+    Swarm takes any task that ends during a rollout for a failure, and pauses."""
+    count, wanted, failures, _ = facts
+    if done == wanted and rollout in (None, "updating", "paused", "completed"):
+        if rollout == "updating" and service.update_config and service.update_config.failure_action == "rollback":
+            return None  # the rollback is about to start
+        if rollout is None and elapsed < _LEAD and service.previous_image:
+            # A rollout may be about to run them again.
+            return Convergence(Progress.WORKING, f"{done} of {wanted} completed.", *facts, wait=_LEAD - elapsed)
+        sentence = f"{service.name} completed: {plural(done, 'task')}."
+        return Convergence(Progress.CONVERGED, sentence, *facts, completed=done)
+    if rollout != "paused" or failures:
+        return None
+    if any(not t.is_over for t in tasks) and (count == wanted or count < sum(not t.failed for t in tasks)):
+        return Convergence(Progress.WORKING, f"{done} of {wanted} completed.", *facts, completed=done)
+    sentence = (
+        f"The update of {service.name} paused after {count} of {wanted} tasks: Swarm counts a task that completes as a"
+        " failure. With --update-failure-action continue all of them run."
+    )
+    return Convergence(Progress.PAUSED, sentence, *facts, completed=done)
 
 
 def _is_new(task: Task, watch: Watch) -> bool:
@@ -204,19 +243,19 @@ def _monitor(service: Service) -> float:
     return service.update_config.monitor if service.update_config is not None else 5.0
 
 
-def _counted(
-    service: Service, watch: Watch, tasks: Sequence[Task], facts: _Facts, left: float, leaving: bool
-) -> Convergence:
-    """Judges by the number of tasks; all have to run for another ``left`` seconds."""
+def _counted(service: Service, facts: _Facts, left: float, tried: int, alive: bool, leaving: bool) -> Convergence:
+    """Judges by the number of tasks; all have to run for another ``left`` seconds. ``tried`` tasks have failed;
+    ``alive`` says that some task has not ended."""
     count, wanted, failures, _ = facts
     if count == wanted and not leaving:
         if left > 0 and wanted:
             sentence = f"{wanted} of {wanted} running; watching them for {duration(_monitor(service))}."
             return Convergence(Progress.WORKING, sentence, *facts, wait=left)
         return Convergence(Progress.CONVERGED, f"{service.name} converged: {plural(wanted, 'task')} running.", *facts)
-    tried = [t for t in tasks if t.failed and _is_new(t, watch)]
-    given_up = not any(not t.is_over for t in tasks) and bool(tried)
-    if wanted and not count and (given_up or len(tried) >= max(_HOPELESS, wanted)):
+    if count and tried and not alive:
+        sentence = f"{count} of {wanted} tasks of {service.name} completed, the others failed: {listing(failures[:1])}"
+        return Convergence(Progress.FAILED, sentence, *facts)
+    if wanted and not count and ((tried and not alive) or tried >= max(_HOPELESS, wanted)):
         return Convergence(Progress.FAILED, f"No task of {service.name} runs: {listing(failures[:1])}", *facts)
     waiting = f" Last error: {failures[0]}" if failures else ""
     return Convergence(Progress.WORKING, f"{count} of {wanted} running.{waiting}", *facts)

@@ -1,0 +1,72 @@
+"""Detects that somebody else replaced the values of a change while it was rolling out."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from backends.change.run.outcome import Outcome
+from backends.change.service.changes import FieldChange, changes, fields
+from backends.change.spec import as_object
+from backends.change.steps import Compiled, Lookup, SpecChange
+from backends.errors import BackendError
+from backends.model import Snapshot
+from backends.state.wording import listing
+
+
+class OverwriteCheck:
+    """Reads the specs that a change wrote again, whenever their objects have a new version."""
+
+    def __init__(self, compiled: Compiled, outcome: Outcome, engine: Lookup, snapshot: Callable[[], Snapshot]) -> None:
+        created = [
+            SpecChange("service", str(as_object(response).get("ID")), as_object(step.body).get("Name", ""), 0, {}, body)
+            for step, response in zip(outcome.done, outcome.answers, strict=False)
+            if step.path == "/services/create" and (body := step.body)
+        ]
+        self._targets: Sequence[SpecChange] = [t for t in (*compiled.changed, *created) if t.kind != "swarm"]
+        self._engine, self._snapshot = engine, snapshot
+        self._versions = {target.id: target.version for target in self._targets}
+
+    async def message(self, *, final: bool) -> str:
+        """Says what was overwritten; empty if nothing was. The ``final`` check does not rely on the snapshot."""
+        snapshot = self._snapshot()
+        for target in self._targets:
+            current = snapshot.services.get(target.id) or snapshot.nodes.get(target.id)
+            if current is None or (current.version <= self._versions[target.id] and not final):
+                continue
+            self._versions[target.id] = current.version
+            try:
+                inspected = as_object(await self._engine.call("GET", target.path, timeout=_TIMEOUT))
+            except BackendError:
+                continue  # the watch reports a removed object, and an engine that is gone
+            if lost := overwritten(target, inspected):
+                return f"Somebody else changed {target.name or current.name} meanwhile and overwrote: {listing(lost)}."
+        return ""
+
+
+_TIMEOUT = 5.0
+
+
+def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
+    """Names the values that ``target`` wrote and that the ``inspected`` object no longer has."""
+    if target.kind == "service" and inspected.get("PreviousSpec") in (None, target.before):
+        return []  # ours was the last write, or Swarm itself rolled it back
+    current = fields(as_object(inspected.get("Spec")))
+    written = changes(as_object(target.before), as_object(target.after))
+    return list(dict.fromkeys(change.what() for change in written if _is_lost(change, current.get(change.path))))
+
+
+def _is_lost(change: FieldChange, current: object) -> bool:
+    """Allows for what the engine makes of a spec: it drops zero values and pins images."""
+    if (current or None) == (change.after or None):
+        return False
+    if change.path[-1] == "ForceUpdate":
+        return current == change.before  # a further restart includes ours
+    if change.path[-1] == "Image":
+        return not str(current).startswith(f"{change.after}@")
+    if "Networks" in change.path[:2]:
+        # Names are replaced by IDs, so only a removed network that is back can be recognised.
+        return change.after is None and current is not None
+    if isinstance(current, dict) and isinstance(change.after, dict):
+        stored = fields(current)
+        return any(value and stored.get(path) != value for path, value in fields(change.after).items())
+    return True

@@ -1,0 +1,116 @@
+"""Success and failure are reported only when they are true: one-shot services, jobs, old errors, other writers."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import msgspec
+import pytest
+
+from backends.change.run.overwritten import overwritten
+from backends.change.service.convergence import Progress, Watch, judge
+from backends.change.steps import SpecChange
+from backends.model import Kind, Mode, RestartPolicy, Snapshot, Task, UpdateStatus
+from backends.state.service_health import ServiceHealth, service_health
+from tests.unit.change.world import NOW, by_id, task, world
+
+ONCE = RestartPolicy(condition="on-failure")
+CREATE = Watch("s-web", replaces=False)
+UPDATE = Watch("s-web", True, frozenset({"old1", "old2"}), 0.0, version=8)
+
+
+def _world(*tasks: Task, **service: Any) -> Snapshot:
+    web = msgspec.structs.replace(world().services["s-web"], **{"version": 9, "ports": (), "running": 0, **service})
+    return replace(world(), services=by_id(web), tasks=by_id(*tasks), listed={Kind.TASK: NOW})
+
+
+def _health(snapshot: Snapshot) -> ServiceHealth:
+    return service_health(snapshot.services["s-web"], [*snapshot.tasks.values()], snapshot.nodes, NOW)
+
+
+def _ended(id: str, slot: int, state: str = "complete", node: str = "mgr", **more: Any) -> Task:
+    error = "exit (1)" if state == "failed" else ""
+    return task(id, "s-web", slot, node, state, **{"desired_state": "shutdown", "error": error, **more})
+
+
+@pytest.mark.parametrize("policy", [ONCE, RestartPolicy(condition="none"), RestartPolicy(max_attempts=1)])
+def test_a_completed_one_shot_service_ends_the_wait_and_is_complete(policy: RestartPolicy) -> None:
+    snapshot = _world(_ended("a", 1), _ended("b", 2), restart=policy)
+    standing = judge(CREATE, snapshot, elapsed=4.0)
+    assert (standing.progress, standing.completed) == (Progress.CONVERGED, 2)
+    assert _health(snapshot).word == "complete"
+
+
+def test_a_completed_task_that_is_restarted_does_not_end_the_wait() -> None:
+    assert judge(CREATE, _world(_ended("a", 1), _ended("b", 2)), elapsed=9.0).progress is Progress.WORKING
+
+
+def test_a_server_that_exited_with_zero_is_not_complete() -> None:
+    ports = world().services["s-web"].ports
+    assert _health(_world(_ended("a", 1), _ended("b", 2), restart=ONCE, ports=ports)).word == "degraded"
+
+
+def test_one_failed_replica_fails_a_one_shot_service() -> None:
+    snapshot = _world(_ended("a", 1), _ended("b", 2, "failed"), restart=RestartPolicy(condition="none"))
+    assert judge(CREATE, snapshot, elapsed=4.0).progress is Progress.FAILED
+    assert _health(snapshot).word == "failing"
+
+
+def test_a_paused_update_of_a_one_shot_service_is_done_only_if_every_replica_ran() -> None:
+    old = (_ended("old1", 1), _ended("old2", 2))
+    new = (_ended("new1", 1, created=NOW), _ended("new2", 2, created=NOW))
+    paused = UpdateStatus(state="paused", started=NOW)
+    assert judge(UPDATE, _world(*old, restart=ONCE), elapsed=1.0).progress is Progress.WORKING
+    assert judge(UPDATE, _world(*old, *new, restart=ONCE, update=paused)).progress is Progress.CONVERGED
+    partial = judge(UPDATE, _world(*old, new[0], restart=ONCE, update=paused))
+    assert partial.progress is Progress.PAUSED
+    assert "after 1 of 2 tasks" in partial.sentence
+
+
+def test_a_finished_global_job_is_complete_without_its_tasks() -> None:
+    snapshot = _world(mode=Mode.GLOBAL_JOB, replicas=None, desired=0, completed=3)
+    assert service_health(snapshot.services["s-web"], None, snapshot.nodes, NOW).word == "complete"
+
+
+def test_a_global_job_that_failed_on_one_node_is_not_complete() -> None:
+    tasks = (_ended("a", 0, desired_state="complete"), _ended("b", 0, "failed", "w1"))
+    snapshot = _world(*tasks, mode=Mode.GLOBAL_JOB, replicas=None, desired=0, completed=1)
+    assert judge(CREATE, snapshot, elapsed=4.0).progress is Progress.FAILED
+    assert _health(snapshot).word == "failing"
+
+
+def test_an_earlier_run_of_a_job_does_not_count() -> None:
+    earlier = _ended("a", 1, desired_state="complete")
+    snapshot = _world(earlier, mode=Mode.REPLICATED_JOB, replicas=1, iteration=1)
+    assert judge(CREATE, snapshot, elapsed=9.0).progress is Progress.WORKING
+
+
+def test_errors_of_a_spec_that_was_rolled_back_do_not_fail_a_later_change() -> None:
+    failed = [_ended(f"bad{n}", 1, "failed", created=NOW - 200 + n, since=NOW - 190) for n in range(3)]
+    starting = task("new", "s-web", 1, "mgr", "starting", created=NOW - 1, since=NOW - 1)
+    updating = _world(*failed, starting, replicas=1, update=UpdateStatus(state="updating", started=NOW - 2))
+    assert (_health(updating).word, _health(updating).error) == ("updating", "")
+    watch = Watch("s-web", False, frozenset(t.id for t in failed), 0.0, version=8)
+    assert judge(watch, _world(*failed, starting, replicas=1), elapsed=4.0).progress is Progress.WORKING
+    second = msgspec.structs.replace(starting, slot=2)
+    assert _health(_world(*failed, task("ok", "s-web", 1, "mgr"), second, updated=NOW - 2)).word == "starting"
+
+
+def _spec(image: str, replicas: int = 1) -> dict[str, Any]:
+    return {"TaskTemplate": {"ContainerSpec": {"Image": image}}, "Mode": {"Replicated": {"Replicas": replicas}}}
+
+
+@pytest.mark.parametrize(
+    ("current", "previous", "lost"),
+    [
+        (_spec("a:2"), _spec("a:1"), []),
+        (_spec("a:1"), None, []),  # Swarm's own rollback is reported as that
+        (_spec("a:2@sha256:1", 5), _spec("a:2"), []),
+        (_spec("a:3"), _spec("a:2"), ["image"]),
+        (_spec("a:1"), _spec("a:2"), ["image"]),
+    ],
+)
+def test_only_a_later_write_of_the_same_value_overwrites(current: Any, previous: Any, lost: list[str]) -> None:
+    target = SpecChange("service", "s-web", "web", 8, _spec("a:1"), _spec("a:2"))
+    assert overwritten(target, {"Spec": current, "PreviousSpec": previous}) == lost
