@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any
 
+from backends import quoting
 from backends.api import Cluster, Json
 from backends.change.image.prune import needed, service_images
 from backends.change.spec import nested
+from backends.containerd_root import containerd_root
 from backends.errors import BackendError
 from backends.model import RUNNING, Image, Key, Kind, Node, Snapshot, Volume
 from backends.network_survey import AT_ONCE, unasked
@@ -184,21 +185,25 @@ async def ask_all(cluster: Cluster) -> tuple[DiskUse, ...]:
                 answer = await engine.call("GET", "/system/df?verbose=1", timeout=LIMIT)
         except BackendError as error:
             return DiskUse(node_id, snapshot.node_name(node_id), str(error).rstrip("."))
-        disk = await _disk(cluster, node_id, snapshot)
+        disk = await _disk(cluster, node_id)
         return replace(disk_use(answer, cluster.snapshot, node_id), disk=disk)
 
     nodes: Mapping[str, Node | None] = snapshot.nodes or {snapshot.node_id: None}
     return tuple(await asyncio.gather(*(one(id, node) for id, node in nodes.items())))
 
 
-async def _disk(cluster: Cluster, node_id: str, snapshot: Snapshot) -> tuple[int, int] | None:
-    """(used, size) of the file system that docker's files are on, where commands can be run on the machine."""
-    engine = snapshot.engines.get(node_id) or snapshot.engine
-    folder = engine.root_dir if engine is not None and engine.root_dir else "/var/lib/docker"
+async def _disk(cluster: Cluster, node_id: str) -> tuple[int, int] | None:
+    """(used, size) of the file system with docker's files, or of the one with containerd's images if that is fuller.
+    It takes commands on the machine."""
     if cluster.nodes is None:
         return None
-    with contextlib.suppress(BackendError, ValueError, IndexError):
-        done = await cluster.nodes.run(node_id, f"df -Pk {shlex.quote(folder)}", limit=_DISK_LIMIT)
-        cells = done.stdout.decode("utf-8", "replace").splitlines()[1].split()
-        return int(cells[2]) * 1024, (int(cells[2]) + int(cells[3])) * 1024
+    with contextlib.suppress(BackendError, ValueError, IndexError, ZeroDivisionError):
+        engine = await (await cluster.engine_at(node_id)).info()
+        disks = []
+        for folder in (engine.root_dir or "/var/lib/docker", await containerd_root(cluster.nodes, node_id, engine)):
+            if folder:
+                done = await cluster.nodes.run(node_id, quoting.join(["df", "-Pk", folder]), limit=_DISK_LIMIT)
+                cells = done.stdout.decode("utf-8", "replace").splitlines()[1].split()
+                disks.append((int(cells[2]) * 1024, (int(cells[2]) + int(cells[3])) * 1024))
+        return max(disks, key=lambda disk: disk[0] / disk[1])
     return None

@@ -109,7 +109,8 @@ class NodeLoad(msgspec.Struct, frozen=True, kw_only=True):
     memory: int = 0
     memory_used: int = 0
     disk: int = 0
-    """Size of the file system with docker's files; 0 where it is not known."""
+    """Size of the file system with docker's files, or with containerd's images if that is fuller; 0 where
+    it is not known."""
     disk_free: int = 0
     at: float = 0.0
     """Time in seconds since the epoch; 0 while there are no figures."""

@@ -56,6 +56,7 @@ class Meter:
         if first:
             return None
         node = report.node
+        disk, disk_free = node.fullest_disk
         return NodeLoad(
             containers=self._loads,
             short=tuple(id for id, one in loads.items() if one.needs_more),
@@ -63,8 +64,8 @@ class Meter:
             cores=node.cores,
             memory=node.memory,
             memory_used=node.memory_used,
-            disk=node.disk,
-            disk_free=node.disk_free,
+            disk=disk,
+            disk_free=disk_free,
             at=now,
             every=report.every,
             cost=self._cost,

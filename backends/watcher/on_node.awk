@@ -23,6 +23,7 @@ BEGIN {
 substr($0, 1, 1) == "{" {
     silent = 0
     folder = match($0, /"folder":"[^"\\']*"/) ? substr($0, RSTART + 10, RLENGTH - 11) : ""
+    images = match($0, /"images":"[^"\\']*"/) ? substr($0, RSTART + 10, RLENGTH - 11) : ""
     load = match($0, /"load":[0-9.]+/) ? substr($0, RSTART + 7, RLENGTH - 7) + 0 : 0
     if (load != wanted) due = rounds = 0
     wanted = load
@@ -171,8 +172,21 @@ function read(name,    usage, line, parts, count, i, bytes, device, most, period
         quota[name] ? after(place("throttled", name), "nr_throttled") : 0, killed[name])
 }
 
+# Returns the size and the free bytes of a file system, each after a comma.
+function space(path,    line, parts, command, sizes) {
+    sizes = ",0,0"
+    command = "df -Pk '" path "' 2>/dev/null"
+    while ((command | getline line) > 0)
+        if (match(line, / [0-9]+ +[0-9]+ +[0-9]+ +[0-9]+%/)) {
+            split(substr(line, RSTART), parts, " ")
+            sizes = sprintf(",%.0f,%.0f", parts[1] * 1024, parts[3] * 1024)
+        }
+    close(command)
+    return sizes
+}
+
 # Returns what reports.NodeCounters holds.
-function node(    line, parts, busy, cores, total, command) {
+function node(    line, parts, busy, cores, total) {
     while ((getline line < (proc "/stat")) > 0 && split(line, parts, " ") && parts[1] ~ /^cpu/)
         if (parts[1] == "cpu") busy = (parts[2] + parts[3] + parts[4] + parts[7] + parts[8]) / 100
         else cores++
@@ -180,13 +194,7 @@ function node(    line, parts, busy, cores, total, command) {
     total = after(proc "/meminfo", "MemTotal:")
     if (folder != "" && now >= measure) {
         measure = now + 15
-        command = "df -Pk '" folder "' 2>/dev/null"
-        while ((command | getline line) > 0)
-            if (match(line, / [0-9]+ +[0-9]+ +[0-9]+ +[0-9]+%/)) {
-                split(substr(line, RSTART), parts, " ")
-                disk = sprintf(",%.0f,%.0f", parts[1] * 1024, parts[3] * 1024)
-            }
-        close(command)
+        disk = space(folder) (images == "" ? "" : space(images))
     }
     return sprintf("%.2f,%d,%.0f,%.0f", busy, cores, total * 1024, (total - after(proc "/meminfo", "MemAvailable:")) * 1024) \
         disk

@@ -346,17 +346,19 @@ class Node:
             if name not in self.containers:
                 self.containers[name] = Container(name, there[name])
 
-    def read_counters(self, folder: str) -> "list[float]":
-        """Returns what ``reports.NodeCounters`` holds; ``folder`` is in the file system with docker's files."""
+    def read_counters(self, folders: "list[str]") -> "list[float]":
+        """Returns what ``reports.NodeCounters`` holds; ``folders`` are in the file systems to measure."""
         times, memory = content(PROC + "/stat"), content(PROC + "/meminfo")
         user, nice, system, _idle, _waiting, irq, soft = map(int, times.split(None, 8)[1:8])
         total, free = number(memory, b"MemTotal:") * 1024, number(memory, b"MemAvailable:") * 1024
         busy = (user + nice + system + irq + soft) / float(os.sysconf("SC_CLK_TCK"))
-        try:
-            disk = os.statvfs(folder)
-            sizes = [disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize]
-        except OSError:
-            sizes = [0, 0]
+        sizes = []
+        for folder in folders:
+            try:
+                disk = os.statvfs(folder)
+                sizes += [disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize]
+            except OSError:
+                sizes += [0, 0]
         return [busy, times.count(b"\ncpu"), total, total - free] + sizes
 
 
@@ -403,7 +405,8 @@ class Program:
     def __init__(self) -> None:
         self.node = Node()
         self.load, self.traffic = Pace(0.016, second=0.5), Pace(0.028)  # 2 and 3 %, less what is between
-        self.asked = self.folder = ""  # the container whose processes are wanted, and the folder with docker's files
+        self.asked = ""  # the container whose processes are wanted
+        self.folders = [""]  # those with docker's files and with containerd's
         self.told = {}  # type: dict[str, list[float]]
         self.own = Container("", "")
         self.own.process, self.own.here = os.open(PROC + "/self", os.O_RDONLY), True
@@ -434,7 +437,8 @@ class Program:
         for line in lines:
             if line.startswith(b"{"):
                 wanted, before = json.loads(line.decode()), self.asked
-                self.asked, self.folder = wanted.get("processes", ""), wanted.get("folder", "")
+                self.asked, images = wanted.get("processes", ""), wanted.get("images", "")
+                self.folders = [wanted.get("folder", "")] + ([images] if images else [])
                 self.load.want(wanted.get("load", 0.0), anew=self.asked != before)
                 self.traffic.want(wanted.get("traffic", 0.0))
 
@@ -453,7 +457,7 @@ class Program:
         found = one.list_processes() if one else []
         if found:  # else it is on another node
             write('{"processes":%s}\n' % compact({"of": self.asked, "at": now, "processes": found}))
-        self.load.end("load", node=self.node.read_counters(self.folder), changed=changed, gone=gone)
+        self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
         """Writes the sockets that have changed, in parts: figures come between them."""

@@ -6,6 +6,7 @@ from __future__ import annotations
 import msgspec
 
 from backends.model.load import ID_LENGTH as ID_LENGTH
+from backends.model.load import NEAR
 
 
 class Counters(msgspec.Struct, array_like=True, frozen=True, gc=False):
@@ -46,6 +47,17 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     disk: int = 0
     """Size in bytes of the file system with docker's files; 0 where it cannot be read."""
     disk_free: int = 0
+    image_disk: int | None = None
+    """The same for containerd's images; ``None`` where that is not wanted."""
+    image_disk_free: int = 0
+
+    @property
+    def fullest_disk(self) -> tuple[int, int]:
+        """(size, free) of the fuller one. With one unread, only a shortage on the other is worth reporting."""
+        disks = [(self.disk, self.disk_free)]
+        disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
+        size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)
+        return (size, free) if all(disk[0] for disk in disks) or free < (1 - NEAR) * size else (0, 0)
 
 
 class LoadReport(msgspec.Struct, frozen=True):
@@ -148,6 +160,8 @@ class Wanted(msgspec.Struct, frozen=True, omit_defaults=True):
     """Container whose processes are wanted with each round of figures."""
     folder: str = ""
     """Folder with docker's files, whose file system is measured."""
+    images: str = ""
+    """Folder with containerd's images, where that is another one; its file system is measured too."""
 
 
 #: Seconds without a line after which the program ends by itself: its connection is dead.

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from backends.api import Cluster, ExecSession, Interest
+from backends.containerd_root import containerd_root
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import RUNNING, Changes, EngineInfo, LinkState
 from backends.model.load import Load, NodeLoad
@@ -254,12 +255,17 @@ class Watchers:
 
     async def _tell(self, node_id: str, session: ExecSession) -> None:
         """Says what is wanted, at each change and often enough to be known as alive."""
+        images, looked_up = "", False
         with contextlib.suppress(BackendError):
             while True:
                 told = self._told
                 info = self._info(node_id)
+                if info is None or not info.containerd_store:
+                    images, looked_up = "", False
+                elif not looked_up:
+                    images, looked_up = await containerd_root(self._cluster.nodes, node_id, info), True
                 folder = info.root_dir if info is not None and info.root_dir else "/var/lib/docker"
-                await session.write(write_wanted(replace(self._wanted, folder=folder)) + b"\n")
+                await session.write(write_wanted(replace(self._wanted, folder=folder, images=images)) + b"\n")
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(SILENCE / 3):
                         await told.wait()

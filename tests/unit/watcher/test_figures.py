@@ -117,6 +117,14 @@ def test_the_nodes_own_network_is_not_counted_for_a_container(tmp_path: Path, wa
 def test_the_file_system_of_dockers_files(tmp_path: Path, way: str) -> None:
     report = load(Node(tmp_path, 2), way, folder=str(tmp_path))
     assert report.node.disk > report.node.disk_free > 0
+    assert report.node.image_disk is None
+
+
+def test_the_file_system_of_containerds_images_is_measured_too(tmp_path: Path, way: str) -> None:
+    counters = load(Node(tmp_path, 2), way, folder=str(tmp_path / "missing"), images=str(tmp_path)).node
+    assert counters.disk == 0
+    assert counters.image_disk is not None
+    assert counters.image_disk > counters.image_disk_free > 0
 
 
 def test_processes_of_a_container(tmp_path: Path) -> None:

@@ -1,0 +1,54 @@
+"""Finds the directory in which containerd keeps an engine's images. The Engine API does not tell it."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+
+from backends import quoting
+from backends.api import Nodes
+from backends.errors import BackendError
+from backends.model import EngineInfo
+
+DEFAULT_ROOT = "/var/lib/containerd"
+_DEFAULT_CONFIG = "/etc/containerd/config.toml"
+#: Seconds for each command.
+_LIMIT = 10.0
+#: Prints the command line of the containerd that runs as a service: those of k3s and of nested engines have another
+#: parent than process 1. Where processes are hidden, its socket shows that there is one.
+_COMMAND_LINE = (
+    'for stat in $(grep -ls "^[0-9]* (containerd) . 1 " /proc/[0-9]*/stat); do exec cat "${stat%stat}cmdline"; done; '
+    "if [ -S /run/containerd/containerd.sock ]; then echo containerd; fi"
+)
+_ROOT = re.compile(r"""^\s*root\s*=\s*(["'])(.+?)\1""", re.MULTILINE)
+
+
+async def containerd_root(nodes: Nodes | None, node_id: str, engine: EngineInfo | None) -> str:
+    """The directory on a node; empty where the images are below the engine's own root, as in the classic store and
+    with a containerd that dockerd starts itself."""
+    if engine is None or not engine.containerd_store or engine.rootless:
+        return ""
+    if nodes is not None:
+        with contextlib.suppress(BackendError):
+            words = (await _output(nodes, node_id, "sh", "-c", _COMMAND_LINE)).split("\0")
+            if not words[0]:
+                return ""
+            if root := _option(words, "root"):
+                return root
+            config = await _output(nodes, node_id, "cat", "--", _option(words, "config", "c") or _DEFAULT_CONFIG)
+            # Keys below the first table belong to plugins.
+            if match := _ROOT.search(re.split(r"(?m)^\s*\[", config)[0]):
+                return match[2]
+    return DEFAULT_ROOT
+
+
+async def _output(nodes: Nodes, node_id: str, *words: str) -> str:
+    return (await nodes.run(node_id, quoting.join(words), limit=_LIMIT)).stdout.decode("utf-8", "replace")
+
+
+def _option(words: list[str], *names: str) -> str:
+    for word, following in zip(words, (*words[1:], ""), strict=True):
+        name, equals, value = word.partition("=")
+        if name.startswith("-") and name.lstrip("-") in names:
+            return value if equals else following
+    return ""
