@@ -6,10 +6,11 @@ import asyncio
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from backends.api import Cluster
+from backends.api import Cluster, Json
 from backends.change.cli.credentials import registry_auth
 from backends.change.cli.flag_error import BadCommand
-from backends.change.cli.image_reference import with_tag
+from backends.change.cli.image_reference import registry_of, with_tag
+from backends.change.image.removal import registry_digests, repository
 from backends.change.spec import nested
 from backends.change.steps import image_segments, segment
 from backends.errors import BackendError
@@ -38,14 +39,13 @@ async def compare(cluster: Cluster, things: Collection[Service | Container | Ima
     gate = asyncio.Semaphore(_AT_ONCE)
 
     async def one(thing: Service | Container | Image) -> Compared:
-        image = with_tag(short_image(thing.name if isinstance(thing, Image) else thing.image))
+        reference = (thing.moving_tag or thing.name) if isinstance(thing, Image) else thing.image
+        image = with_tag(short_image(reference))
         try:
             async with gate:
-                used = await _digests(cluster, thing)
+                used, problem = await _digests(cluster, thing, image)
                 if not used:
-                    service = isinstance(thing, Service)
-                    why = "it was deployed without a digest" if service else "its image is of no registry"
-                    return Compared(thing.name, image, problem=why)
+                    return Compared(thing.name, image, problem=problem)
                 return Compared(thing.name, image, newer=await _of_registry(cluster, image) not in used)
         except BadCommand as error:
             return Compared(thing.name, image, problem=error.errors[0].sentence.rstrip("."))
@@ -55,17 +55,37 @@ async def compare(cluster: Cluster, things: Collection[Service | Container | Ima
     return tuple(await asyncio.gather(*map(one, things)))
 
 
-async def _digests(cluster: Cluster, thing: Service | Container | Image) -> set[str]:
-    """The digests of the image that is in use."""
+async def _digests(cluster: Cluster, thing: Service | Container | Image, name: str) -> tuple[set[str], str]:
+    """The digests that the image in use has in the repository of ``name``, and what to say where there are none."""
     if isinstance(thing, Service):
-        found = [thing.image]
-    elif isinstance(thing, Image):
-        found = [*thing.digests]
-    else:
-        engine = await cluster.engine_at(thing.node_id)
-        told = await engine.call("GET", f"/images/{segment(thing.image_id)}/json")
-        found = list(map(str, nested(told, "RepoDigests") or ()))
-    return {digest for text in found if (digest := text.partition("@")[2])}
+        return {thing.image.partition("@")[2]} - {""}, "it was deployed without a digest"
+    engine = await cluster.engine_at(thing.node_id)
+    details = await engine.call("GET", f"/images/{segment(thing.image_id)}/json?manifests=1")
+    image = Image(
+        image_id=thing.image_id,
+        tags=tuple(map(str, nested(details, "RepoTags") or ())),
+        digests=tuple(map(str, nested(details, "RepoDigests") or ())),
+    )
+    proven = registry_digests(image, cluster.snapshot)
+    digests = {text.partition("@")[2] for text in proven if repository(text) == repository(name)}
+    in_containerd = nested(details, "Descriptor") or any(text.endswith(f"@{image.image_id}") for text in image.digests)
+    if digests or not in_containerd:
+        return digests, "its image is of no registry"
+    digests = {image.image_id} if _may_ask(details, image, name) else set()
+    return digests, "nothing shows that its image came from a registry, so none was asked"
+
+
+def _may_ask(details: Json, image: Image, name: str) -> bool:
+    """Decides for an image of the containerd store, where built images have a digest too. A name without a registry
+    means Docker Hub, which must not learn the names of private images."""
+    pulls = nested(details, "Identity", "Pull") or ()
+    if repository(name) in {repository(with_tag(str(nested(pull, "Repository")))) for pull in pulls}:
+        return True
+    if registry_of(name) != "docker.io":
+        return True
+    # Only a pull leaves an index whose other platforms are missing.
+    partial = any(nested(manifest, "Available") is False for manifest in nested(details, "Manifests") or ())
+    return partial and not pulls and set(map(repository, image.tags)) <= {repository(name)}
 
 
 async def _of_registry(cluster: Cluster, image: str) -> str:

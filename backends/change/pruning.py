@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 import re
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -143,6 +144,11 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
         values = (*request.options.values("filter"), text)
         request = replace(request, options=request.options.with_values(request.flags, "filter", values))
     return request
+
+
+def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
+    """The test of ``pruneFilters`` alone, for clean-ups that are no prune command. Raises ``BadCommand``."""
+    return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
 async def complete(request: P, snapshot: Snapshot, lookup: Lookup, around: Surroundings) -> tuple[P, Snapshot]:

@@ -56,6 +56,12 @@ class Image(Value, frozen=True, kw_only=True):
         """First tag, else first digest reference, else the head of the ID."""
         return (self.tags or self.digests or (self.image_id.removeprefix("sha256:")[:12],))[0]
 
+    @property
+    def moving_tag(self) -> str:
+        """The first tag without its digest, under which a registry may have a newer image; empty without one."""
+        names = (tag.partition("@")[0] for tag in self.tags)
+        return next((name for name in names if ":" in name.rpartition("/")[2]), "")
+
 
 class Config(Value, frozen=True, kw_only=True):
     """Config of the swarm (its data is read only on request)."""

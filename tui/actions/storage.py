@@ -58,14 +58,14 @@ def _fetch(context: ActionContext) -> ChangeLines:
 def _renew(context: ActionContext) -> ChangeLines:
     """Pulls the tags of the rows again, each on its node."""
     found = [get(context.snapshot, key) for key in context.targets]
-    images = [image for image in found if isinstance(image, Image) and image.tags]
-    lines = tuple(_on(context.snapshot, image.node_id, "pull", image.tags[0]) for image in images)
+    images = [image for image in found if isinstance(image, Image) and image.moving_tag]
+    lines = tuple(_on(context.snapshot, image.node_id, "pull", image.moving_tag) for image in images)
     return ChangeLines(lines, context.targets)
 
 
 def _has_tag(context: ActionContext) -> Applies:
     image = get(context.snapshot, context.target) if context.target else None
-    return True if isinstance(image, Image) and image.tags else "the image has no tag that could be pulled"
+    return True if isinstance(image, Image) and image.moving_tag else "the image has no tag that could be pulled"
 
 
 #: What ``X`` cleans up on a node in Disk.
@@ -74,29 +74,41 @@ _CLEANED = (("container", "prune"), ("image", "prune", "--all"), ("builder", "pr
 
 def _clean(context: ActionContext) -> None:
     """Removes what is unused, each thing by name: of the marked rows, else of those shown for the node of the row."""
+    from backends.change.cli.flag_error import BadCommand
+
     snapshot = context.snapshot
     if context.place.view == "disk":
         lines = [_on(snapshot, key.id, *words) for key in context.targets for words in _CLEANED]
         context.ui.change(*lines, targets=())
         return
     nodes = {key.id.partition("/")[0] for key in context.targets}
-    keys = [key for key in context.among if key.id.partition("/")[0] in nodes and _is_unused(snapshot, key)]
+    try:
+        keys = _unused(snapshot, [key for key in context.among if key.id.partition("/")[0] in nodes])
+    except BadCommand as refused:
+        context.ui.say(f"{refused.errors[0].sentence}.", bad=True)
+        return
     if keys:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
     else:
-        context.ui.say("Nothing to clean up: all of these are in use, or a rollback needs them.", bad=True)
+        context.ui.say("Nothing to clean up: all of these are in use, or a rollback or docker keeps them.", bad=True)
 
 
-def _is_unused(snapshot: Snapshot, key: Key) -> bool:
+def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
+    """Those images and volumes that a prune with ``--all`` selects. Raises ``BadCommand`` where docker's
+    ``config.json`` has a wrong filter."""
     from backends.change.image.prune import needed, service_images
+    from backends.change.pruning import default_matcher
     from backends.change.volume.verbs import never_pruned
 
-    thing = get(snapshot, key)
-    if thing is None or relations(snapshot).users(key):
-        return False
-    if isinstance(thing, Volume):
-        return not never_pruned(thing)
-    return not isinstance(thing, Image) or not needed(thing, service_images(snapshot))
+    matches, specs = default_matcher(snapshot), service_images(snapshot)
+    return [
+        key
+        for key in keys
+        if isinstance(thing := get(snapshot, key), Image | Volume)
+        and matches(thing)
+        and not relations(snapshot).users(key)
+        and not (never_pruned(thing) if isinstance(thing, Volume) else needed(thing, specs))
+    ]
 
 
 _NEWER = "Asks the registry whether it has a newer image for the tag in use."

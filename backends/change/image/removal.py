@@ -40,17 +40,21 @@ def image_removal(
 
 def can_be_pulled(image: Image, snapshot: Snapshot) -> bool:
     """True only on evidence that a registry has, or had, this image."""
-    return bool(pull_reference(image, snapshot))
+    return bool(registry_digests(image, snapshot))
+
+
+def registry_digests(image: Image, snapshot: Snapshot) -> list[str]:
+    """The references with a digest under which a registry is known to have had an image."""
+    # The containerd store gives every named image a digest, which is its ID. That says nothing about a registry.
+    pulled = [digest for digest in image.digests if _digest(digest) != image.image_id]
+    specs = (name for service in snapshot.services.values() for name in (service.image, service.previous_image))
+    pinned = [with_tag(name) for name in specs if _digest(name) == image.image_id]
+    return [*pulled, *(name for name in image.tags if "@" in name), *pinned]
 
 
 def pull_reference(image: Image, snapshot: Snapshot) -> str:
-    """The name under which a registry is known to have had an image: a tag if possible. Empty without evidence."""
-    # The containerd store gives every named image a digest, which is its ID. That says nothing about a registry.
-    proven = [digest for digest in image.digests if _digest(digest) != image.image_id]
-    proven += [name for name in image.tags if "@" in name]
-    if not proven:
-        specs = (name for service in snapshot.services.values() for name in (service.image, service.previous_image))
-        proven = [name for name in specs if _digest(name) == image.image_id]
+    """The name that pulls an image again, one of its own if possible; empty without evidence of a registry."""
+    proven = registry_digests(image, snapshot)
     repositories = set(map(repository, proven))
     return next((tag for tag in image.tags if repository(tag) in repositories), proven[0] if proven else "")
 

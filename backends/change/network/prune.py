@@ -6,7 +6,7 @@ Here each network is named, looked at, and removed by name on its own node.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from backends.change.network.users import GATEWAY, PREDEFINED, users_of
@@ -67,9 +67,10 @@ def pruning(
     now: float,
     older: float = 0.0,
     label: str = "",
+    allowed: Callable[[Network], bool] = lambda _: True,
 ) -> Pruning:
     """Plans a prune. ``asked`` are IDs of nodes; ``older`` in seconds and ``label`` (``KEY`` or ``KEY=VALUE``)
-    let only such networks go."""
+    let only such networks go, and so does ``allowed``: the ``pruneFilters`` of docker's configuration."""
     goes: list[Goes] = []
     swarm: list[Network] = []
     stays: list[Stays] = []
@@ -77,7 +78,10 @@ def pruning(
     for network in sorted(made(snapshot, asked), key=lambda n: (not n.is_swarm, _where(n, snapshot), n.name)):
         used = holding(network, snapshot)
         if used is None:
-            if _passes(network, now, older, label):
+            if not allowed(network):
+                why = "unused, but kept by pruneFilters of docker's config.json"
+                stays.append(Stays(network.name, why, network.driver, _where(network, snapshot)))
+            elif _passes(network, now, older, label):
                 goes.append(_going(network, snapshot, now))
             else:
                 kept.append(network)
@@ -130,6 +134,8 @@ def holding(network: Network, snapshot: Snapshot) -> Stays | None:
         return Stays(
             network.name, f"{listing(copies, 3)} {'is' if len(copies) == 1 else 'are'} created from it", driver, where
         )
+    if network.config_only:
+        return Stays(network.name, "config-only, which docker never prunes", driver, where)
     if network.endpoints and any(e.container_id for e in network.endpoints):
         return Stays(network.name, f"used by {listing([e.name for e in network.endpoints], 3)}", driver, where)
     return None
@@ -138,9 +144,7 @@ def holding(network: Network, snapshot: Snapshot) -> Stays | None:
 def _going(network: Network, snapshot: Snapshot, now: float) -> Goes:
     project, stack = network.labels.get(_COMPOSE, ""), network.stack
     why = "no service or container uses it" if network.is_swarm else "no container uses it"
-    if network.config_only:
-        why = "config-only, and no network is created from it"
-    elif project:
+    if project:
         why = "its compose project has no container"
         if any(c.project == project and c.node_id == network.node_id for c in snapshot.containers.values()):
             why = "no container of its compose project is on it"

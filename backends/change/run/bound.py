@@ -1,7 +1,8 @@
 """The objects that a change is about, by ID: what was meant when it was asked for is what it is done to, or nothing is.
 
 Names stay in the plan and in the line that is shown; an ID takes their place when a request is sent. An object that was
-removed and created again under its old name is another one.
+removed and created again under its old name is another one. Volumes and image tags have no ID to send: they are looked
+up once more just before they are removed.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from backends.api import Json
 from backends.change.cli.flags import Source
 from backends.change.names import find
 from backends.change.request import Request
+from backends.change.run.identity import Identities
 from backends.change.steps import Lookup, segment
 from backends.change.verbs import verb_of
 from backends.errors import NotFound
@@ -77,9 +79,13 @@ class BoundEngine:
     """An engine that is asked about the objects that a change is bound to, by ID, and about no others of their names.
     Implements ``Lookup``."""
 
-    def __init__(self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot]) -> None:
-        """``now`` is what is known when something is gone: whether there is another one of its name."""
+    def __init__(
+        self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
+    ) -> None:
+        """``now`` is what is known when something is gone: whether there is another one of its name. ``planned`` is
+        the snapshot of the plan."""
         self._engine, self._bound, self._now = engine, bound, now
+        self._identities = Identities(engine, planned) if planned is not None else None
 
     @property
     def api_version(self) -> str:
@@ -90,6 +96,8 @@ class BoundEngine:
         """Makes one call; where its object is gone, the error names it."""
         path, body = self._with_ids(path, body)
         try:
+            if method == "DELETE" and self._identities is not None:
+                return await self._identities.delete(path, **more)
             return await self._engine.call(method, path, body=body, **more)
         except NotFound as error:
             lost = next((one for one, id in self._bound.items() if id in error.original), None)
