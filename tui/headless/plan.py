@@ -13,7 +13,7 @@ from backends import folders
 from backends.api import Interest
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.places import place_in_words
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.surroundings import MAX_INPUT_BYTES, Surroundings
 from backends.change.cli.usage import asked_for, usage_lines
 from backends.change.diagnostic import Severity, said
 from backends.change.line import parse_words
@@ -113,7 +113,7 @@ async def _know_nodes(connection: ConnectedCluster, request: Request, limit: flo
 def _surroundings(connection: ConnectedCluster) -> Surroundings:
     return Surroundings(
         api_version=connection.cluster.engine.api_version,
-        read_input=lambda: sys.stdin.buffer.read(),
+        read_input=lambda: sys.stdin.buffer.read(MAX_INPUT_BYTES),
         state="" if connection.demo else folders.state(),
     )
 

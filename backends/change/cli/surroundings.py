@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -12,9 +13,16 @@ from backends.change.cli.flag_error import refuse
 #: Registry credentials for an image reference as the value of ``X-Registry-Auth``.
 Credentials = Callable[[str], str]
 
+#: No more than this is read of a file or of standard input: no command accepts as much, and a device may have no end.
+MAX_INPUT_BYTES = 16 << 20
+
 
 def _read(path: str) -> bytes:
-    return Path(path).read_bytes()
+    with open(path, "rb") as stream:
+        content = stream.read(MAX_INPUT_BYTES)
+    if len(content) == MAX_INPUT_BYTES:
+        raise OSError(errno.EFBIG, "File too large")
+    return content
 
 
 def _nothing() -> bytes:

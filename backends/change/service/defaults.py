@@ -70,15 +70,16 @@ _DEFAULTS: Mapping[Path, Spec] = {
     (*_PRIVILEGES, "Seccomp"): {"Mode": "default"},
     (*_PRIVILEGES, "AppArmor"): {"Mode": "default"},
     ("EndpointSpec",): {"Mode": "vip"},
-    ("UpdateConfig",): {"FailureAction": "pause", "Order": "stop-first"},
-    ("RollbackConfig",): {"FailureAction": "pause", "Order": "stop-first"},
+    ("UpdateConfig",): {"Parallelism": 0, "FailureAction": "pause", "Order": "stop-first"},
+    ("RollbackConfig",): {"Parallelism": 0, "FailureAction": "pause", "Order": "stop-first"},
+    (*CONTAINER, "Ulimits"): {"Soft": 0, "Hard": 0},
 }
 
 
 def normalized(spec: Spec, api_version: str = "") -> Spec:
     """Returns a copy of a spec in a canonical form: two specs are equal in it if the engine stores them alike.
 
-    Zero values are left out. Empty objects and the order of lists are kept, since swarmkit replaces tasks for either.
+    Most zero values are left out. Empty objects and list order are kept, since swarmkit replaces tasks for either.
     Unknown fields are kept. Networks are not resolved: the engine stores their IDs. Without ``api_version`` the engine
     is taken to know every field.
     """

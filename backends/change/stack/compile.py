@@ -4,6 +4,7 @@ noted, and answered as if they had been made."""
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -20,12 +21,13 @@ from backends.change.line import render
 from backends.change.service.check import taken_ports
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.compose_file import ComposeFile, explained, silent_values, without_variables
+from backends.change.stack.limits import check_referenced_files, checked_file
 from backends.change.stack.memory import deployed, keep, recall
 from backends.change.stack.relay import Asked, docker_cli, run_docker
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.settled import settled
 from backends.change.steps import Lookup, Recorder, filters, query, segment
-from backends.errors import ApiError, BackendError
+from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
 from backends.state.wording import listing
 
@@ -89,9 +91,10 @@ async def deploy(request: StackDeploy, recorder: Recorder, around: Surroundings)
     if not cli:
         raise refuse(_NO_CLI[0], "", _NO_CLI[1])
     given = around.read_input() if "-" in paths else b""
-    files = [
-        ComposeFile(path, _text(given if path == "-" else around.file(path, "compose-file"), path)) for path in paths
-    ]
+    contents = ((path, given if path == "-" else around.file(path, "compose-file")) for path in paths)
+    files = [checked_file(path, content, around.environ) for path, content in contents]
+    for file in files:
+        check_referenced_files(file, os.path.dirname(around.absolute(paths[0])))
     options = request.options
     words = ["stack", "deploy", *(f"--compose-file={types.STRINGS.show([path])}" for path in paths)]
     words += [f"--{name}" for name in ("prune", "with-registry-auth") if options.flag(name)]
@@ -112,25 +115,21 @@ async def deploy(request: StackDeploy, recorder: Recorder, around: Surroundings)
     await _note(request, answers, recorder, around, files)
 
 
-def _text(content: bytes, path: str) -> str:
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = content[: error.start].count(b"\n") + 1
-        raise refuse(f"{path}, line {line} is not UTF-8", "compose-file", "save the file as UTF-8") from None
-
-
 async def _note(
     request: StackDeploy, answers: _Answers, recorder: Recorder, around: Surroundings, files: Sequence[ComposeFile]
 ) -> None:
     """Notes the writes that change something."""
     swarm = await swarm_id(recorder)
     last = recall(around.state, swarm, request.name)
-    networks = {one["Name"]: one["Id"] for one in await recorder.list("/networks")}
+    listed = await recorder.list("/networks")
+    networks = await _network_ids(recorder, listed, answers.writes)
 
     # Specs by ID, as they are when the next write is sent.
     services = {one["ID"]: as_object(one["Spec"]) for one in await recorder.list("/services")}
-    taken = {"networks": {*networks}, "services": {spec["Name"] for spec in services.values()}}
+    taken = {
+        "networks": {network["Name"] for network in listed},
+        "services": {spec["Name"] for spec in services.values()},
+    }
     written = {asked.path.split("/")[2] for asked in answers.writes if asked.path.startswith("/services/")}
     not_in_file = sorted(one["Spec"]["Name"] for id, one in answers.services.items() if id not in written)
     if not_in_file:
@@ -160,7 +159,7 @@ async def _note(
         id, name = rest.removesuffix("/update"), str(body.get("Name", ""))
         found = answers.services.get(id) if kind == "service" else await recorder.get(f"/{collection}/{id}")
         before = as_object((found or {}).get("Spec"))
-        after = settled(before, body, networks) if kind == "service" else _same_data(before, body)
+        after = settled(before, body, networks, recorder.api_version) if kind == "service" else _same_data(before, body)
         if kind != "service" or after != before:
             known = _without_new(after, networks) if kind == "service" else body
             objection = await recorder.objection(kind, id, known)
@@ -176,6 +175,18 @@ async def _note(
             more = {key: value for key, value in parse_qsl(params) if key != "version"}
             by_hand = last.by_hand(name, before, after) if kind == "service" else frozenset()
             recorder.update(kind, found or {}, after, name, more, asked.headers, by_hand)
+
+
+async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[Asked]) -> dict[str, str]:
+    """The ID that the engine stores for each network that services name. ``host``, ``bridge`` and ``none`` have a swarm
+    ID that no list shows, and a file may name a network by its ID."""
+    ids = {network["Name"]: network["Id"] for network in listed if network.get("Scope") == "swarm"}
+    created = {nested(asked.body, "Name") for asked in writes if asked.path == "/networks/create"}
+    named = {one["Target"] for asked in writes for one in nested(asked.body, "TaskTemplate", "Networks") or ()}
+    for name in sorted(named - ids.keys() - created):
+        with suppress(NotFound):
+            ids[name] = (await recorder.peek(f"/networks/{segment(name)}{query(scope='swarm')}"))["Id"]
+    return ids
 
 
 def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec], files: Sequence[ComposeFile]) -> None:

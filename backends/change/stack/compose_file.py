@@ -31,7 +31,7 @@ _MESSAGES = (
     r"service (?P<service>\S+): ",
     r"(?P<path>services\S*|networks\S*|volumes\S*|secrets\S*|configs\S*) ",
 )
-_VARIABLE = re.compile(r"\$(?:\$|(?P<bare>[_a-zA-Z]\w*)|\{(?P<name>[_a-zA-Z]\w*)(?P<more>[^}]*)\})")
+_VARIABLE = re.compile(r"\$(?:\$|(?P<bare>[_a-zA-Z]\w*)|\{(?P<name>[_a-zA-Z]\w*)(?P<more>[^}]*)\}?)")
 #: A variable that the file asks for, and what it says where that is missing.
 _REQUIRED = re.compile(r'required variable (\w+) is missing a value: ?(.*)"[;.] you may need to escape', re.IGNORECASE)
 #: Messages about a value that may have come out of variables.
@@ -44,6 +44,11 @@ _SERVICE_KEYS = (
     *("secrets", "stdin_open", "stop_grace_period", "stop_signal", "sysctls", "tmpfs", "tty", "ulimits", "user"),
     *("volumes", "working_dir"),
 )
+#: libyaml reads a large file many times faster.
+LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
+#: Characters of a CLI message that are kept; it may repeat a whole value.
+_MAX_MESSAGE = 1000
+_MAX_WARNINGS = 50
 _TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
 
 
@@ -67,9 +72,11 @@ class ComposeFile:
 def explained(message: str, files: Sequence[ComposeFile]) -> FlagError:
     """An error of the docker CLI in its own words, with its line in the first file that has it."""
     text = " ".join(message.split()).removeprefix("Error: ")
+    if len(text) > _MAX_MESSAGE:
+        text = f"{text[: _MAX_MESSAGE // 2]}…{text[-_MAX_MESSAGE // 2 :]}"
     for file in files:
         try:
-            root = yaml.compose(file.text, yaml.SafeLoader)
+            root = yaml.compose(file.text, LOADER)
         except yaml.MarkedYAMLError as error:
             # Its place is exact; the CLI's line may be one off.
             mark = error.problem_mark or error.context_mark
@@ -121,7 +128,8 @@ def _syntax(error: yaml.MarkedYAMLError, file: ComposeFile) -> str:
     line = lines[mark.line] if mark is not None and mark.line < len(lines) else ""
     if "\t" in line[: len(line) - len(line.lstrip())]:
         return "indent with blanks, not tabs"
-    return "the file ends too early" if "stream end" in str(error.problem) else ""
+    at_end = mark is not None and not "".join([line[mark.column :], *lines[mark.line + 1 :]]).strip()
+    return "the file ends too early" if at_end else ""
 
 
 def _instead(named: Mapping[str, str], text: str) -> str:
@@ -163,7 +171,7 @@ def _pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]
     """Keys and values of a mapping, then those merged into it."""
     if not isinstance(node, yaml.MappingNode):
         return
-    yield from ((key, value) for key, value in node.value if key.value != "<<")
+    yield from ((key, value) for key, value in node.value if isinstance(key.value, str) and key.value != "<<")
     for key, value in node.value:
         if key.value == "<<":
             for one in value.value if isinstance(value, yaml.SequenceNode) else [value]:
@@ -209,23 +217,58 @@ def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
 
 def silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     """Sentences on variables that are not set, and on empty values that the CLI fills from our environment."""
+    warnings = list(dict.fromkeys(_silent_values(file, environ)))
+    yield from warnings[:_MAX_WARNINGS]
+    if len(warnings) > _MAX_WARNINGS:
+        yield f"{len(warnings) - _MAX_WARNINGS} more variables are not set or are filled in."
+
+
+def _silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     for number, line in enumerate(file.text.splitlines(), 1):
         for found in () if line.lstrip().startswith("#") else _VARIABLE.finditer(line):
             name = found["bare"] or found["name"]
             if name and name not in environ and not found["more"]:
                 yield f"Line {number}: {name} is not set, and becomes empty."
-    for service, key, value in _environments(file):
-        if environ.get(key.value) and isinstance(value, yaml.ScalarNode) and not value.value:
-            place = f"Line {key.start_mark.line + 1}: {key.value} of {service}"
+    for service, name, node in _empty_variables(file):
+        if environ.get(name):
+            place = f"Line {node.start_mark.line + 1}: {name} of {service}"
             yield f"{place} is empty: docker fills in your own variable of that name."
 
 
-def _environments(file: ComposeFile) -> Iterator[tuple[str, yaml.ScalarNode, yaml.Node]]:
+def _empty_variables(file: ComposeFile) -> Iterator[tuple[str, str, yaml.Node]]:
+    """Service, name and node of each variable without a value, in the mapping form and in the list form."""
+    for name, service in _pairs(_member(_root(file), "services")):
+        environment = _member(service, "environment")
+        for key, value in _pairs(environment):
+            if value.value == "" or value.tag.endswith(":null"):
+                yield name.value, key.value, key
+        for item in _scalars(environment) if isinstance(environment, yaml.SequenceNode) else ():
+            variable, _, text = item.value.partition("=")
+            if not text:
+                yield name.value, variable, item
+
+
+def filled_size(text: str, environ: Mapping[str, str]) -> int:
+    """The bytes of a value, with those of the variables that it names."""
+    names = (match["bare"] or match["name"] for match in _VARIABLE.finditer(text))
+    return len(text.encode(errors="replace")) + sum(len(environ.get(name, "")) for name in names if name)
+
+
+def referenced_files(file: ComposeFile) -> Iterator[yaml.ScalarNode]:
+    """The paths that the CLI reads for this file: ``env_file``, and ``file`` of secrets and configs."""
+    root = _root(file)
+    for section, key in (("services", "env_file"), ("secrets", "file"), ("configs", "file")):
+        for _, entry in _pairs(_member(root, section)):
+            yield from _scalars(_member(entry, key))
+
+
+def _root(file: ComposeFile) -> yaml.Node | None:
     try:
-        root = yaml.compose(file.text, yaml.SafeLoader)
+        root: yaml.Node | None = yaml.compose(file.text, LOADER)
     except yaml.YAMLError:
-        return
-    services, _ = _follow(root, "services") if root is not None else (None, None)
-    for name, service in _pairs(services):
-        for key, value in _pairs(_follow(service, "environment")[0] if service is not None else None):
-            yield name.value, key, value
+        return None
+    return root
+
+
+def _member(node: yaml.Node | None, name: str) -> yaml.Node | None:
+    return next((value for key, value in _pairs(node) if key.value == name), None)

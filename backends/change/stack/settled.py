@@ -1,53 +1,72 @@
-"""A service's spec as the engine will store what the docker CLI sends, so that a value differs only where it does."""
+"""The spec that a deploy writes to a service: it differs from the stored one only where the file says otherwise."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from typing import Any
 
-from backends.change.service.changes import changed_values, changes, keyed
+from backends.change.service.changes import keyed
+from backends.change.service.defaults import normalized
 from backends.change.service.parts import CONTAINER, Path
-from backends.change.spec import Spec
+from backends.change.spec import Spec, as_object, nested, sub
 
-#: Values that the engine fills in.
-_DEFAULTS: Mapping[Path, Any] = {
-    ("Mode", "Replicated", "Replicas"): 1,
-    ("EndpointSpec",): {"Mode": "vip"},
-    ("EndpointSpec", "Mode"): "vip",
-    ("TaskTemplate", "Runtime"): "container",
-    (*CONTAINER, "Isolation"): "default",
-    **{(kind, "FailureAction"): "pause" for kind in ("UpdateConfig", "RollbackConfig")},
-    **{(kind, "Order"): "stop-first" for kind in ("UpdateConfig", "RollbackConfig")},
-}
-#: Go leaves these out, or writes them, as it likes.
-_EMPTY: tuple[Any, ...] = (None, False, 0, "", [], {})
+#: The label in which the CLI keeps the image as the file names it.
+IMAGE_LABEL = "com.docker.stack.image"
+#: Lists whose order has no meaning. The CLI sorts most of them, differently from version to version.
+_UNORDERED = frozenset(
+    {
+        *("Env", "Mounts", "Secrets", "Configs", "Ulimits", "CapabilityAdd", "CapabilityDrop"),
+        *("Networks", "Aliases", "Ports", "Constraints", "Platforms"),
+    }
+)
 
 
-def settled(before: Spec, posted: Spec, networks: Mapping[str, str]) -> Spec:
-    """The spec that ``posted`` makes of ``before``: the same one where no value differs, but for those that only
-    follow from others. ``networks`` has IDs by name."""
-    after: Spec = _settled((), before, _with_ids(posted, networks))
-    return after if changed_values(changes(before, after), {}) else before
+def settled(before: Spec, posted: Spec, networks: Mapping[str, str], api_version: str = "") -> Spec:
+    """Returns ``posted`` as the engine would store it, or ``before`` itself if both mean the same. Parts that mean the
+    same are taken from ``before``, so that they restart no task. ``networks`` maps names to IDs."""
+    after = normalized(posted, api_version)
+    task = sub(after, "TaskTemplate")
+    for attachment in task.get("Networks", ()):
+        attachment["Target"] = networks.get(attachment["Target"], attachment["Target"])
+    # The CLI sends platforms only if it has asked the registry.
+    platforms = nested(before, "TaskTemplate", "Placement", "Platforms")
+    if platforms and nested(before, *CONTAINER, "Image") == nested(after, *CONTAINER, "Image"):
+        sub(task, "Placement")["Platforms"] = platforms
+    stored = normalized(before)
+    if _meaning((), _without_image_label(stored)) == _meaning((), _without_image_label(after)):
+        return before
+    result: Spec = _merged((), before, stored, after)
+    return result
 
 
-def _settled(path: Path, before: Any, posted: Any) -> Any:
-    posted = _DEFAULTS.get(path) if posted is None else posted
-    if isinstance(posted, dict) and (isinstance(before, dict) or before in _EMPTY):
-        was: Spec = before or {}
-        found = {key: _settled((*path, key), was.get(key), posted.get(key)) for key in {**was, **posted}}
-        kept = {key: value for key, value in found.items() if value is not None or was.get(key, 0) is None}
-        return kept or before
-    old, new = keyed(path, before), keyed(path, posted)
+def _without_image_label(spec: Spec) -> Spec:
+    return spec | {"Labels": {key: text for key, text in spec.get("Labels", {}).items() if key != IMAGE_LABEL}}
+
+
+def _meaning(path: Path, value: Any) -> Any:
+    """A normalized value without empty objects and without order that has no meaning."""
+    if isinstance(value, dict) and path[:1] != ("Mode",):
+        members = {key: _meaning((*path, key), member) for key, member in value.items()}
+        return {key: member for key, member in members.items() if member is not None} or None
+    if isinstance(value, list):
+        items = [_meaning(path, member) for member in value]
+        return sorted({json.dumps(item, sort_keys=True) for item in items}) if path[-1] in _UNORDERED else items
+    return value
+
+
+def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
+    """``after`` with the unchanged parts of ``before``; ``stored`` is ``before`` normalized."""
+    if _meaning(path, stored) == _meaning(path, after):
+        return before
+    if isinstance(after, dict) and isinstance(before, dict):
+        merged = {
+            key: _merged((*path, key), before.get(key), as_object(stored).get(key), after.get(key))
+            for key in before | after
+        }
+        return {key: value for key, value in merged.items() if value is not None or before.get(key, 0) is None}
+    old, new = keyed(path, before), keyed(path, after)
     if old and new:
-        # Members have a path of their own only for their key: their fields have no defaults.
-        return [_settled((*path, key), old.get(key), value) for key, value in new.items()]
-    if path[-1:] == ("Aliases",) and sorted(before or ()) == sorted(posted or ()):
-        return before  # their order says nothing
-    return before if before in _EMPTY and posted in _EMPTY else posted
-
-
-def _with_ids(posted: Spec, networks: Mapping[str, str]) -> Spec:
-    """Networks are sent by name and stored by ID."""
-    task = posted.get("TaskTemplate") or {}
-    attached = [{**one, "Target": networks.get(one["Target"], one["Target"])} for one in task.get("Networks") or ()]
-    return {**posted, "TaskTemplate": {**task, "Networks": attached or None}}
+        same = dict(zip(old, stored, strict=True))
+        return [_merged((*path, key), old.get(key), same.get(key), member) for key, member in new.items()]
+    return after
