@@ -232,7 +232,9 @@ async def test_a_written_file_changes_nothing(tmp_path: Path) -> None:
             # THEN deploying that changes nothing but what was said to be left out
             prepared = await desk.planned(line=f"docker stack deploy --resolve-image changed -c {name}.yaml {name}")
             changed = [value.what for one in prepared.plan.services for value in one.values]
-            assert (changed, written.lost) in (
+            secrets = [text for text in written.lost if text.startswith("the content of secret ")]
+            assert secrets or name == "edge"
+            assert (changed, tuple(text for text in written.lost if text not in secrets)) in (
                 ([], ()),
                 (["network edge_public"], ("that web is not called so on edge_public",)),
             )

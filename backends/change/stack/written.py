@@ -1,28 +1,37 @@
-"""A compose file written from a running stack, so that deploying it changes nothing."""
+"""A compose file written from a running stack, so that deploying it changes nothing.
+
+Each field is removed from a copy of the spec as it is written. What remains cannot be written and is reported, also if
+it is a field of a newer engine.
+"""
 
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterable, Mapping, Sequence
+import copy
+import ipaddress
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import count
 from pathlib import Path
 from typing import Any
 
 import yaml
 
+from backends.change.cli.image_reference import with_tag
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
 from backends.change.spec import Spec, as_object, nested
-from backends.change.steps import Recorder
+from backends.change.stack.settled import IMAGE_LABEL
+from backends.change.steps import Recorder, segment
 from backends.errors import NotFound
 from backends.model import STACK_LABEL
 
-_OWN_LABELS = (STACK_LABEL, "com.docker.stack.image")
 #: Fields of a container's spec that a compose file has under another name, with the same value.
 _SAME: Mapping[str, str] = {
     "Command": "entrypoint",
     "Args": "command",
     "Hostname": "hostname",
-    "Env": "environment",
     "Dir": "working_dir",
     "User": "user",
     "TTY": "tty",
@@ -33,21 +42,12 @@ _SAME: Mapping[str, str] = {
     "CapabilityAdd": "cap_add",
     "CapabilityDrop": "cap_drop",
     "Init": "init",
+    "OomScoreAdj": "oom_score_adj",
 }
-#: Those that are written in other ways.
-_OTHER = {
-    "Image",
-    "Labels",
-    "StopGracePeriod",
-    "Ulimits",
-    "Hosts",
-    "DNSConfig",
-    "Healthcheck",
-    "Configs",
-    "Secrets",
-    "Mounts",
-}
-_MODES = {"Global": "global", "ReplicatedJob": "replicated-job", "GlobalJob": "global-job"}
+_MODES = {"Replicated": None, "Global": "global", "ReplicatedJob": "replicated-job", "GlobalJob": "global-job"}
+#: Networks on which a service has no alias.
+_PREDEFINED = ("host", "bridge", "none")
+_DEFAULT_POOL = "10.0.0.0/8"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ class WrittenStack:
     files: Mapping[str, bytes] = field(repr=False)
     """Content of its configs, by file name."""
     lost: Sequence[str] = ()
-    """What a compose file cannot say: ``privileges of web``."""
+    """What a compose file cannot say: ``Groups of web``."""
 
     def write(self, path: Path) -> None:
         """Writes them, readable for this user only. Raises ``OSError``, and ``FileExistsError`` before anything is
@@ -74,29 +74,47 @@ class WrittenStack:
 
 async def compose_file(recorder: Recorder, stack: str) -> WrittenStack:
     """Writes the file of a stack. Raises ``BackendError``, ``NotFound`` for a stack that is not there."""
-    specs = [as_object(one.get("Spec")) for one in await recorder.list("/services")]
-    mine = [spec for spec in specs if (spec.get("Labels") or {}).get(STACK_LABEL) == stack]
-    if not mine:
+    specs = [as_object(service.get("Spec")) for service in await recorder.list("/services")]
+    specs = [spec for spec in specs if nested(spec, "Labels", STACK_LABEL) == stack]
+    if not specs:
         raise NotFound(f"Nothing found in stack: {stack}.", status=404)
-    return written(stack, mine, await recorder.list("/networks"), await recorder.list("/configs"))
+    networks = await recorder.list("/networks")
+    targets = {attached["Target"] for spec in specs for attached in nested(spec, "TaskTemplate", "Networks") or ()}
+    # No list shows the swarm's IDs of the predefined networks.
+    for id in targets - {network["Id"] for network in networks}:
+        with suppress(NotFound):
+            networks.append(await recorder.get(f"/networks/{segment(id)}") | {"Id": id})
+    swarm = await recorder.get("/swarm")
+    return written(stack, specs, networks, await recorder.list("/configs"), await recorder.list("/secrets"), swarm)
 
 
-def written(stack: str, specs: Iterable[Spec], networks: Iterable[Spec], configs: Iterable[Spec]) -> WrittenStack:
-    """The file of services, from all networks and configs of the swarm."""
-    writer = _Writer(stack, {one["Id"]: one for one in networks}, {one["ID"]: one["Spec"] for one in configs})
-    services = {writer.key(spec["Name"]): writer.service(spec) for spec in sorted(specs, key=lambda one: one["Name"])}
-    text = yaml.dump(services, Dumper=_Dumper)
-    file = {"version": "3.12" if "start_interval" in text else "3.9", "services": services, **_lean(writer.top)}
-    head = f"# docker stack deploy --resolve-image changed -c FILE {stack}\n"
-    text = yaml.dump(_escaped(file), Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=110)
-    return WrittenStack(head + text, writer.files, tuple(writer.lost))
+def written(
+    stack: str,
+    specs: Iterable[Spec],
+    networks: Iterable[Spec],
+    configs: Iterable[Spec],
+    secrets: Iterable[Spec] = (),
+    swarm: Spec | None = None,
+) -> WrittenStack:
+    """The file of services, from all networks, configs and secrets of the swarm, and from its address pools."""
+    objects = {item["ID"]: item["Spec"] for item in (*configs, *secrets)}
+    writer = _Writer(stack, {network["Id"]: network for network in networks}, objects, swarm or {})
+    # Services that have the stack's prefix come first, and so keep their keys.
+    for spec in sorted(specs, key=lambda spec: (not spec["Name"].startswith(f"{stack}_"), spec["Name"])):
+        writer.add_service(copy.deepcopy(spec))
+    file = _escaped({"version": f"3.{writer.version}", **_lean(writer.sections)})
+    comments = [f"docker stack deploy --resolve-image changed -c FILE {stack}", *dict.fromkeys(writer.comments)]
+    head = "".join(f"# {' '.join(comment.split())}\n" for comment in comments)
+    text = yaml.dump(file, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=1 << 30)
+    return WrittenStack(head + text, writer.files, tuple(dict.fromkeys(writer.lost)))
 
 
 class _Dumper(yaml.SafeDumper):
-    """Quotes what old parsers take for a truth value."""
+    """Quotes every string that Go's YAML parser could read as something else: ``1234e56``, ``08``, ``0o17``, ``y``."""
 
     def represent_str(self, data: str) -> yaml.ScalarNode:
-        return self.represent_scalar("tag:yaml.org,2002:str", data, style='"' if data in ("y", "Y", "n", "N") else None)
+        plain = re.fullmatch(r"[A-Za-z_/][ -~]*", data) and data not in ("y", "Y", "n", "N")
+        return self.represent_scalar("tag:yaml.org,2002:str", data, style=None if plain else '"')
 
     def ignore_aliases(self, data: Any) -> bool:
         return True
@@ -106,216 +124,299 @@ _Dumper.add_representer(str, _Dumper.represent_str)
 
 
 def _escaped(value: Any) -> Any:
-    """A dollar begins a variable in a compose file."""
+    """A dollar begins a variable in the values of a compose file, not in its keys."""
     if isinstance(value, dict):
-        return {key: _escaped(one) for key, one in value.items()}
+        return {key: _escaped(member) for key, member in value.items()}
     if isinstance(value, list):
-        return [_escaped(one) for one in value]
+        return [_escaped(member) for member in value]
     return value.replace("$", "$$") if isinstance(value, str) else value
 
 
-def _lean(values: Mapping[str, Any]) -> dict[str, Any]:
-    return {key: value for key, value in values.items() if value not in (None, "", [], {}, False)}
+def _lean(values: Mapping[str, Any]) -> Spec:
+    return {key: value for key, value in values.items() if value}
 
 
-def _time(nanoseconds: int | None) -> str | None:
-    return None if nanoseconds is None else show_duration(nanoseconds)
+def _take(source: Any, /, **fields: str) -> Spec:
+    """Removes fields from an object, and returns those with a value under their compose keys."""
+    return _lean({key: as_object(source).pop(name, None) for key, name in fields.items()})
 
 
-def _labels(found: Mapping[str, str] | None) -> dict[str, str]:
-    return {key: value for key, value in (found or {}).items() if key not in _OWN_LABELS}
+def _take_durations(source: Any, /, **fields: str) -> Spec:
+    """As ``_take``; a duration of zero is a value."""
+    values = {key: as_object(source).pop(name, None) for key, name in fields.items()}
+    return {key: show_duration(value) for key, value in values.items() if value is not None}
+
+
+def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
+    return {key: value for key, value in (labels or {}).items() if key != STACK_LABEL}
+
+
+def _remaining(value: Any, path: str = "") -> Iterator[str]:
+    """The paths of the values that were not taken, as ``docker service inspect`` names them."""
+    if isinstance(value, dict):
+        for key, member in value.items():
+            yield from _remaining(member, f"{path}.{key}" if path else key)
+    elif isinstance(value, list) and all(isinstance(member, dict) for member in value):
+        for index, member in enumerate(value):
+            yield from _remaining(member, f"{path}[{index}]")
+    elif value is not False and value not in (None, ""):
+        yield path.removeprefix("TaskTemplate.").removeprefix("ContainerSpec.")
 
 
 class _Writer:
     """Writes services, and gathers what they need at the end of the file."""
 
-    def __init__(self, stack: str, networks: Mapping[str, Spec], configs: Mapping[str, Spec]) -> None:
-        self._stack, self._networks, self._configs = stack, networks, configs
-        self.top: dict[str, dict[str, Any]] = {kind: {} for kind in ("networks", "volumes", "configs", "secrets")}
+    def __init__(self, stack: str, networks: Mapping[str, Spec], objects: Mapping[str, Spec], swarm: Spec) -> None:
+        self._stack, self._networks, self._objects, self._swarm = stack, networks, objects, swarm
+        self._keys: dict[tuple[str, str], str] = {}
+        """The key of each declaration, by its section and content."""
+        self.sections: dict[str, Spec] = {
+            name: {} for name in ("services", "networks", "volumes", "configs", "secrets")
+        }
+        self.version = 9
+        """The lowest minor version of the file format that has all keys."""
         self.files: dict[str, bytes] = {}
         self.lost: list[str] = []
+        self.comments: list[str] = []
 
-    def key(self, name: str) -> str:
-        """A name without the stack's."""
-        return name.removeprefix(f"{self._stack}_")
+    def _is_own(self, item: Spec) -> bool:
+        return bool(nested(item, "Labels", STACK_LABEL) == self._stack)
 
-    def service(self, spec: Spec) -> Spec:
-        """A service."""
-        task, name = as_object(spec.get("TaskTemplate")), self.key(spec["Name"])
+    def _new_key(self, section: str, name: str) -> str:
+        """A free key that the schema allows; a name may be a template, such as ``data-{{.Task.Slot}}``."""
+        base = re.sub(r"[^A-Za-z0-9._-]+", "", name) or section
+        keys = (base if number == 1 else f"{base}-{number}" for number in count(1))
+        return next(key for key in keys if key not in self.sections[section])
+
+    def _declare(self, section: str, name: str, definition: Spec | None) -> str:
+        """Declares an object at the end of the file, as external without a definition. Returns its key."""
+        identity = (section, repr((name, definition)))
+        if identity not in self._keys:
+            prefix = "" if definition is None else f"{self._stack}_"
+            key = self._keys[identity] = self._new_key(section, name.removeprefix(prefix))
+            entry = {"external": True} if definition is None else _lean(definition)
+            self.sections[section][key] = entry if prefix + key == name else {"name": name, **entry}
+        return self._keys[identity]
+
+    def _unique(self, values: Sequence[Any] | None, what: str) -> list[Any]:
+        """The schema allows no value twice in a list."""
+        unique = [value for index, value in enumerate(values or ()) if value not in (values or ())[:index]]
+        self.lost += [f"repeated {what}"] if len(unique) != len(values or ()) else []
+        return unique
+
+    def add_service(self, spec: Spec) -> None:
+        """Writes a service, and takes its spec apart."""
+        name = spec.pop("Name")
+        key = self._new_key("services", name.removeprefix(f"{self._stack}_"))
+        if name != f"{self._stack}_{key}":
+            self.lost.append(f"the name {name}, which becomes {self._stack}_{key}")
+        task = as_object(spec.get("TaskTemplate"))
         box, dns = as_object(task.get("ContainerSpec")), as_object(nested(task, "ContainerSpec", "DNSConfig"))
-        known = {*_SAME, *_OTHER, "Isolation"}
-        self.lost += [f"{field} of {name}" for field, value in box.items() if field not in known and _says(value)]
-        self.lost += [f"DNS options of {name}"] if dns.get("Options") else []
-        log, ports = as_object(task.get("LogDriver")), nested(spec, "EndpointSpec", "Ports") or ()
-        whole = str(box.get("Image", ""))
-        image = whole.partition("@")[0]
-        # Of an image that was set by hand the CLI would ask the registry again, and might get another digest.
+        task.pop("ForceUpdate", None)  # a deploy keeps it
+        if task.get("Runtime") == "container":
+            del task["Runtime"]
+        reference, label = box.pop("Image", ""), as_object(spec.get("Labels")).pop(IMAGE_LABEL, None)
+        init, isolation = box.get("Init"), box.pop("Isolation", None)
+        ports = [
+            _take(port, target="TargetPort", published="PublishedPort", protocol="Protocol", mode="PublishMode")
+            for port in nested(spec, "EndpointSpec", "Ports") or ()
+        ]
+        service = {
+            # Of an image that was set by hand the CLI would ask the registry again, and might get another digest.
+            "image": label if label and with_tag(label) in (reference, reference.partition("@")[0]) else reference,
+            **_take(box, **{ours: theirs for theirs, ours in _SAME.items()}),
+            "environment": self._environment(box.pop("Env", None) or (), key),
+            "labels": _labels(box.pop("Labels", None)),
+            "isolation": isolation if isolation != "default" else None,
+            **_take_durations(box, stop_grace_period="StopGracePeriod"),
+            "ulimits": {
+                limit.pop("Name"): {"soft": limit.pop("Soft", 0), "hard": limit.pop("Hard", 0)}
+                for limit in box.get("Ulimits") or ()
+            },
+            "extra_hosts": self._hosts(box.pop("Hosts", None) or (), key),
+            "dns": self._unique(dns.pop("Nameservers", None), f"DNS servers of {key}"),
+            "dns_search": self._unique(dns.pop("Search", None), f"DNS search domains of {key}"),
+            "healthcheck": self._healthcheck(box.get("Healthcheck")),
+            "credential_spec": self._credential_spec(box),
+            "configs": [self._file("Config", item) for item in box.get("Configs") or () if item.get("File")],
+            "secrets": [self._file("Secret", item) for item in box.get("Secrets") or ()],
+            "volumes": [self._mount(mount, key) for mount in box.get("Mounts") or ()],
+            "networks": self._attachments(task.get("Networks") or (), key),
+            "ports": self._unique(ports, f"ports of {key}"),
+            "logging": _take(task.get("LogDriver"), driver="Name", options="Options"),
+            "deploy": _deploy(spec, task),
+        }
+        self.version = max(self.version, 13 if "oom_score_adj" in service else 0)
+        self.sections["services"][key] = _lean(service) | ({"init": False} if init is False else {})
+        self.lost += [f"{path} of {key}" for path in _remaining(spec)]
+
+    def _environment(self, variables: Sequence[str], service: str) -> list[str]:
+        last = {variable.partition("=")[0]: variable for variable in variables}
+        self.lost += [f"repeated variables of {service}"] if len(last) != len(variables) else []
+        return list(last.values())
+
+    def _hosts(self, lines: Sequence[str], service: str) -> list[str]:
+        hosts = [f"{name}:{words[0]}" for words in map(str.split, lines) for name in words[1:]]
+        self.lost += [f"the grouping of names in Hosts of {service}"] if len(hosts) != len(lines) else []
+        return self._unique(hosts, f"hosts of {service}")
+
+    def _healthcheck(self, check: Spec | None) -> Spec:
+        times = _take(check, interval="Interval", timeout="Timeout", start_period="StartPeriod")
+        times |= _take(check, start_interval="StartInterval")
+        self.version = max(self.version, 12 if "start_interval" in times else 0)
+        return _take(check, test="Test", retries="Retries") | {key: show_duration(n) for key, n in times.items()}
+
+    def _credential_spec(self, box: Spec) -> Spec:
+        credentials = nested(box, "Privileges", "CredentialSpec")
+        result = _take(credentials, file="File", registry="Registry")
+        for config in box.get("Configs") or ():
+            if not config.get("File") and config.get("ConfigID") == nested(credentials, "Config"):
+                del credentials["Config"]
+                result["config"] = self._source("Config", config)
+        return result
+
+    def _attachments(self, attachments: Sequence[Spec], service: str) -> Spec:
+        if not attachments:
+            self.lost.append(f"that {service} has no network")
+        result: Spec = {}
+        for attached in attachments:
+            target = attached.pop("Target")
+            network = self._networks.get(target, {"Name": target})
+            name = network["Name"]
+            key = self._declare("networks", name, self._network(network) if self._is_own(network) else None)
+            aliases = attached.pop("Aliases", None) or ()
+            if key in result:
+                self.lost.append(f"that {service} is attached to {name} twice")
+            if service not in aliases and name not in _PREDEFINED:
+                # ``docker service update --network-add`` gives none; a deploy always does.
+                self.lost.append(f"that {service} is not called so on {name}")
+            options = _take(attached, driver_opts="DriverOpts")
+            self.version = max(self.version, 13 if options else 0)
+            others = [alias for alias in dict.fromkeys(aliases) if alias != service or name in _PREDEFINED]
+            result[key] = _lean({"aliases": others, **options}) or None
+        return result
+
+    def _network(self, network: Spec) -> Spec:
+        name, ipam = network["Name"], as_object(network.get("IPAM"))
+        pools = ipam.get("Config") or ()
+        subnets = [pool["Subnet"] for pool in pools if pool.get("Subnet")]
+        if len(subnets) == 1 and self._may_be_assigned(subnets[0]):
+            self.comments.append(f"{name} has the subnet {subnets.pop()}; it is left to Docker's address pool")
+        unwritable = {
+            "EnableIPv6": network.get("EnableIPv6"),
+            "ConfigFrom": nested(network, "ConfigFrom", "Network"),
+            "IPAM.Options": ipam.get("Options"),
+            "IPRange": any(pool.get("IPRange") for pool in pools),
+            "AuxiliaryAddresses": any(pool.get("AuxiliaryAddresses") for pool in pools),
+            "Gateway": any(_has_own_gateway(pool) for pool in pools),
+        }
+        self.lost += [f"{what} of network {name}" for what in _lean(unwritable)]
+        ipam_driver = ipam.get("Driver") if ipam.get("Driver") != "default" else None
+        options = network.get("Options") or {}
         return {
-            "image": image if (spec.get("Labels") or {}).get("com.docker.stack.image") == image else whole,
-            **_lean({ours: box.get(theirs) for theirs, ours in _SAME.items()}),
-            **({"init": False} if box.get("Init") is False else {}),
-            **_lean(
-                {
-                    "labels": _labels(box.get("Labels")),
-                    "stop_grace_period": _time(box.get("StopGracePeriod")),
-                    "ulimits": {one["Name"]: _lower(one, "Soft", "Hard") for one in box.get("Ulimits") or ()},
-                    "extra_hosts": [
-                        f"{n}:{ip}" for ip, *names in map(str.split, box.get("Hosts") or ()) for n in names
-                    ],
-                    "dns": dns.get("Nameservers"),
-                    "dns_search": dns.get("Search"),
-                    "healthcheck": _health(box.get("Healthcheck")),
-                    "configs": [self._file("configs", one, "Config") for one in box.get("Configs") or ()],
-                    "secrets": [self._file("secrets", one, "Secret") for one in box.get("Secrets") or ()],
-                    "volumes": [self._mount(one) for one in box.get("Mounts") or ()],
-                    "networks": dict(self._network(one, name) for one in task.get("Networks") or ()),
-                    "ports": [_port(one) for one in ports],
-                    "logging": _lean({"driver": log.get("Name"), "options": log.get("Options")}),
-                    "deploy": _deploy(spec, task),
-                }
-            ),
+            **_take(dict(network), driver="Driver", attachable="Attachable", internal="Internal"),
+            "driver_opts": {key: value for key, value in options.items() if not key.endswith(".vxlanid_list")},
+            "ipam": _lean({"driver": ipam_driver, "config": [{"subnet": subnet} for subnet in subnets]}),
+            "labels": _labels(network.get("Labels")),
         }
 
-    def _network(self, attached: Spec, service: str) -> tuple[str, Spec | None]:
-        found = self._networks.get(attached["Target"], {"Name": attached["Target"]})
-        own, name = (found.get("Labels") or {}).get(STACK_LABEL) == self._stack, found["Name"]
-        key = self.key(name) if own else name
-        # Subnets are left out: which were asked for and which were given cannot be told apart.
-        options = {k: v for k, v in (found.get("Options") or {}).items() if not k.endswith(".vxlanid_list")}
-        made = {
-            "name": "" if name != key else name,
-            "driver": found.get("Driver"),
-            "attachable": found.get("Attachable"),
-            "internal": found.get("Internal"),
-            "driver_opts": options,
-            "labels": _labels(found.get("Labels")),
-        }
-        self.top["networks"][key] = _lean(made) if own else {"external": True}
-        if service not in (attached.get("Aliases") or ()):
-            # ``docker service update --network-add`` gives none; a deploy always does.
-            self.lost.append(f"that {service} is not called so on {name}")
-        aliases = [alias for alias in attached.get("Aliases") or () if alias != service]
-        return key, _lean({"aliases": aliases, "driver_opts": attached.get("DriverOpts")}) or None
-
-    def _file(self, kind: str, one: Spec, noun: str) -> Spec:
-        name, target = one[f"{noun}Name"], as_object(one.get("File"))
-        spec = self._configs.get(one.get("ConfigID", ""), {})
-        key = name
-        if kind == "configs" and (spec.get("Labels") or {}).get(STACK_LABEL) == self._stack:
-            key, file = self.key(name), f"{name}.config"
-            self.files[file] = base64.b64decode(spec.get("Data") or "")
-            more = {"name": name if name == key else "", "labels": _labels(spec.get("Labels"))}
-            self.top[kind][key] = {"file": f"./{file}", **_lean(more)}
-        else:
-            # The content of a secret cannot be read: it stays as it is.
-            self.top[kind][key] = {"external": True}
-        return {"source": key, "target": target.get("Name"), "uid": target.get("UID"), "gid": target.get("GID")} | (
-            {"mode": target["Mode"]} if "Mode" in target else {}
+    def _may_be_assigned(self, text: str) -> bool:
+        """A subnet of the swarm's pool looks the same whether it was asked for or assigned."""
+        subnet = ipaddress.ip_network(text, strict=False)
+        pools = (
+            ipaddress.ip_network(pool, strict=False) for pool in self._swarm.get("DefaultAddrPool") or [_DEFAULT_POOL]
         )
+        in_pool = any(subnet.network_address in pool for pool in pools)
+        return in_pool and subnet.prefixlen == (self._swarm.get("SubnetSize") or 24)
 
-    def _mount(self, one: Spec) -> Spec:
-        kind, source = one.get("Type", "volume"), one.get("Source") or ""
-        made = {"type": kind, "source": source, "target": one["Target"], "read_only": one.get("ReadOnly")}
-        made["bind"] = _lean({"propagation": nested(one, "BindOptions", "Propagation")})
-        made["tmpfs"] = _lean({"size": nested(one, "TmpfsOptions", "SizeBytes")})
-        options = as_object(one.get("VolumeOptions"))
-        made["volume"] = _lean({"nocopy": options.get("NoCopy")})
-        if kind == "volume" and source:
-            own = (options.get("Labels") or {}).get(STACK_LABEL) == self._stack
-            made["source"] = key = self.key(source) if own else source
-            driver = as_object(options.get("DriverConfig"))
-            volume = {
-                "name": source if source == key else "",
-                "driver": driver.get("Name"),
-                "driver_opts": driver.get("Options"),
-                "labels": _labels(options.get("Labels")),
+    def _source(self, noun: str, reference: Spec) -> str:
+        """Declares the config or secret that a service refers to. Returns its key."""
+        name, spec = reference.pop(f"{noun}Name"), self._objects.get(reference.pop(f"{noun}ID", ""), {})
+        definition = None
+        if self._is_own(spec) and noun == "Secret":
+            self.lost.append(f"the content of secret {name}, which is declared as external")
+        elif self._is_own(spec):
+            self.files[f"{name}.config"] = base64.b64decode(spec.get("Data") or "")
+            definition = {
+                "file": f"./{name}.config",
+                "template_driver": nested(spec, "Templating", "Name"),
+                "labels": _labels(spec.get("Labels")),
             }
-            self.top["volumes"][key] = _lean(volume) if own else {"external": True}
-        return _lean(made)
+        return self._declare(f"{noun.lower()}s", name, definition)
+
+    def _file(self, noun: str, reference: Spec) -> Spec:
+        file = as_object(reference.get("File"))
+        target = _take(file, target="Name", uid="UID", gid="GID")
+        return {"source": self._source(noun, reference), **target, "mode": file.pop("Mode", 0)}
+
+    def _mount(self, mount: Spec, service: str) -> Spec:
+        result = {"type": "volume"} | _take(mount, type="Type", source="Source", target="Target", read_only="ReadOnly")
+        kind, source = result["type"], result.get("source", "")
+        if kind in ("bind", "npipe"):
+            result["bind"] = _take(mount.get("BindOptions"), propagation="Propagation")
+        elif kind == "tmpfs":
+            result["tmpfs"] = _take(mount.get("TmpfsOptions"), size="SizeBytes")
+        elif kind == "cluster" and not source.startswith("group:"):
+            result["source"] = self._declare("volumes", source, None)
+        elif kind == "volume" and source:  # the CLI ignores the options of an anonymous volume
+            options = as_object(mount.get("VolumeOptions"))
+            own = self._is_own(options)
+            result["volume"] = _take(options, nocopy="NoCopy", subpath="Subpath")
+            definition = _take(options.get("DriverConfig"), driver="Name", driver_opts="Options")
+            definition |= _lean({"labels": _labels(options.pop("Labels", None))})
+            if definition and not own:
+                self.lost.append(f"that volume {source} of {service} lacks the stack's label")
+            result["source"] = self._declare("volumes", source, definition if own or definition else None)
+        return _lean(result)
 
 
-def _says(value: Any) -> bool:
-    """True where any part of a value is more than empty."""
-    return any(map(_says, value.values())) if isinstance(value, dict) else bool(value)
-
-
-def _lower(found: Spec, *names: str) -> Spec:
-    return {name.lower(): found.get(name, 0) for name in names}
-
-
-def _health(found: Spec | None) -> Spec:
-    if not found:
-        return {}
-    times = {
-        "interval": "Interval",
-        "timeout": "Timeout",
-        "start_period": "StartPeriod",
-        "start_interval": "StartInterval",
-    }
-    shown = {ours: _time(found.get(theirs) or None) for ours, theirs in times.items()}
-    return _lean({"test": found.get("Test"), **shown, "retries": found.get("Retries")})
-
-
-def _port(found: Spec) -> Spec:
-    names = {"target": "TargetPort", "published": "PublishedPort", "protocol": "Protocol", "mode": "PublishMode"}
-    return _lean({ours: found.get(theirs) for ours, theirs in names.items()})
+def _has_own_gateway(pool: Spec) -> bool:
+    """Docker gives the gateway the first address of the subnet."""
+    if not pool.get("Gateway") or not pool.get("Subnet"):
+        return False
+    return bool(pool["Gateway"] != str(ipaddress.ip_network(pool["Subnet"], strict=False).network_address + 1))
 
 
 def _deploy(spec: Spec, task: Spec) -> Spec:
     """How a service is run."""
     mode, counts = next(iter((spec.get("Mode") or {"Replicated": {}}).items()))
-    place, again = as_object(task.get("Placement")), as_object(task.get("RestartPolicy"))
-    endpoint = nested(spec, "EndpointSpec", "Mode")
-    resources = {
-        "limits": _size(nested(task, "Resources", "Limits")),
-        "reservations": _size(nested(task, "Resources", "Reservations")),
-    }
-    made = {
+    counts = as_object(counts)
+    replicas = counts.pop("Replicas" if mode == "Replicated" else "TotalCompletions", None)
+    if counts.get("MaxConcurrent") == replicas:  # ``replicas`` of a job sets both
+        counts.pop("MaxConcurrent", None)
+    placement, restart = as_object(task.get("Placement")), task.get("RestartPolicy")
+    placement.pop("Platforms", None)  # they come with the image
+    endpoint = as_object(spec.get("EndpointSpec")).pop("Mode", None)
+    resources = {key.lower(): _resources(nested(task, "Resources", key)) for key in ("Limits", "Reservations")}
+    preferences = [_take(item.get("Spread"), spread="SpreadDescriptor") for item in placement.get("Preferences") or ()]
+    deploy = {
         "mode": _MODES.get(mode),
         "endpoint_mode": endpoint if endpoint != "vip" else None,
-        "labels": _labels(spec.get("Labels")),
-        "update_config": _pace(spec.get("UpdateConfig")),
-        "rollback_config": _pace(spec.get("RollbackConfig")),
+        "labels": _labels(spec.pop("Labels", None)),
+        "update_config": _update_config(spec.get("UpdateConfig")),
+        "rollback_config": _update_config(spec.get("RollbackConfig")),
         "resources": _lean(resources),
-        "restart_policy": _lean(
-            {
-                "condition": again.get("Condition"),
-                "delay": _time(again.get("Delay")),
-                "max_attempts": again.get("MaxAttempts"),
-                "window": _time(again.get("Window")),
-            }
-        ),
-        "placement": _lean(
-            {
-                "constraints": place.get("Constraints"),
-                "preferences": [
-                    {"spread": nested(p, "Spread", "SpreadDescriptor")} for p in place.get("Preferences") or ()
-                ],
-                "max_replicas_per_node": place.get("MaxReplicas"),
-            }
-        ),
+        "restart_policy": _take(restart, condition="Condition", max_attempts="MaxAttempts")
+        | _take_durations(restart, delay="Delay", window="Window"),
+        "placement": _take(placement, constraints="Constraints", max_replicas_per_node="MaxReplicas")
+        | _lean({"preferences": preferences}),
     }
-    count = as_object(counts).get("Replicas" if mode == "Replicated" else "TotalCompletions")
-    return ({"replicas": count} if count is not None else {}) | _lean(made)
+    return ({"replicas": replicas} if replicas is not None else {}) | _lean(deploy)
 
 
-def _size(found: Spec | None) -> Spec:
-    found = found or {}
-    cpus, memory = found.get("NanoCPUs"), found.get("MemoryBytes")
-    kinds = [as_object(one.get("DiscreteResourceSpec")) for one in found.get("GenericResources") or ()]
-    generic = [{"discrete_resource_spec": _lower(one, "Kind", "Value")} for one in kinds if one]
-    sizes = {"cpus": cpus and show_cpus(cpus), "memory": memory and show_size(memory), "pids": found.get("Pids")}
-    return _lean({**sizes, "generic_resources": generic})
+def _resources(resources: Spec | None) -> Spec:
+    result = _take(resources, cpus="NanoCPUs", memory="MemoryBytes", pids="Pids")
+    result |= {key: show(result[key]) for key, show in (("cpus", show_cpus), ("memory", show_size)) if key in result}
+    discrete = (item.get("DiscreteResourceSpec") for item in nested(resources, "GenericResources") or ())
+    generic = [{"discrete_resource_spec": _take(item, kind="Kind", value="Value")} for item in discrete if item]
+    return result | _lean({"generic_resources": generic})
 
 
-def _pace(found: Spec | None) -> Spec:
-    if not found:
+def _update_config(config: Spec | None) -> Spec:
+    if not config:
         return {}
-    more = {
-        "delay": _time(found.get("Delay")),
-        "failure_action": found.get("FailureAction"),
-        "monitor": _time(found.get("Monitor")),
-        "max_failure_ratio": found.get("MaxFailureRatio"),
-        "order": found.get("Order"),
+    return {
+        "parallelism": config.pop("Parallelism", 0),
+        **_take_durations(config, delay="Delay", monitor="Monitor"),
+        **_take(config, failure_action="FailureAction", max_failure_ratio="MaxFailureRatio", order="Order"),
     }
-    return {"parallelism": found.get("Parallelism", 0), **_lean(more)}

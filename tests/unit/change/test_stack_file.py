@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import json
 from pathlib import Path
 from typing import Any
 
@@ -101,6 +102,14 @@ def test_silent_values_are_told() -> None:
     assert "en_GB" not in " ".join(told)
 
 
+@pytest.mark.parametrize("environment", ["[PASSWORD=]", "[PASSWORD]", "{PASSWORD: ~}", "{PASSWORD: }"])
+def test_an_empty_variable_is_reported_in_every_form(environment: str) -> None:
+    file = ComposeFile("a.yaml", f"services:\n  db:\n    environment: {environment}\n")
+    assert list(silent_values(file, {"PASSWORD": "mine"})) == [
+        "Line 3: PASSWORD of db is empty: docker fills in your own variable of that name."
+    ]
+
+
 STORED: dict[str, Any] = {
     "Name": "shop_web",
     "Labels": {"com.docker.stack.image": "nginx:1", "com.docker.stack.namespace": "shop"},
@@ -153,6 +162,49 @@ def test_what_the_engine_fills_in_is_no_difference() -> None:
     assert "UpdateConfig" not in settled(STORED, posted(UpdateConfig=None), networks)
 
 
+def _with(spec: dict[str, Any], **fields: Any) -> dict[str, Any]:
+    result = copy.deepcopy(spec)
+    result["TaskTemplate"]["ContainerSpec"] |= fields
+    return result
+
+
+def test_defaults_of_ports_restarts_and_updates_are_no_difference() -> None:
+    stored, sent = copy.deepcopy(STORED), posted(EndpointSpec={"Ports": [{"TargetPort": 80}]})
+    stored["TaskTemplate"]["RestartPolicy"] = {"Condition": "any", "MaxAttempts": 3}
+    sent["TaskTemplate"]["RestartPolicy"] = {"MaxAttempts": 3}
+    assert settled(stored, sent, {"shop_front": "n1"}) is stored
+    # and a field that this engine does not have is none either
+    assert settled(stored, _with(sent, OomScoreAdj=5), {"shop_front": "n1"}, "1.41") is stored
+
+
+@pytest.mark.parametrize(
+    ("stored", "sent"),
+    [
+        ({"StopGracePeriod": None}, {"StopGracePeriod": 0}),
+        ({}, {"Init": False}),
+        ({"Labels": {}}, {"Labels": {"empty": ""}}),
+        ({"DNSConfig": {"Search": ["a", "b"]}}, {"DNSConfig": {"Search": ["b", "a"]}}),
+    ],
+)
+def test_a_zero_value_or_an_order_that_matters_is_written(stored: dict[str, Any], sent: dict[str, Any]) -> None:
+    after = settled(_with(STORED, **stored), _with(posted(), **sent), {"shop_front": "n1"})
+    assert after == _with(STORED, **sent)
+
+
+def test_a_change_outside_the_tasks_leaves_their_template_as_it_is() -> None:
+    # GIVEN variables in another order, and platforms that the CLI sends only after asking the registry
+    stored = copy.deepcopy(STORED)
+    stored["TaskTemplate"]["Placement"] = {"Platforms": [{"Architecture": "amd64", "OS": "linux"}]}
+    # WHEN only the replicas change, THEN nothing differs that would restart a task
+    after = settled(stored, posted(Mode={"Replicated": {"Replicas": 0}}), {"shop_front": "n1"})
+    assert after == stored | {"Mode": {"Replicated": {"Replicas": 0}}}
+
+
+def test_another_mode_is_a_difference() -> None:
+    after = settled(STORED | {"Mode": {"Global": {}}}, posted(Mode={"GlobalJob": {}}), {"shop_front": "n1"})
+    assert after["Mode"] == {"GlobalJob": {}}
+
+
 @pytest.mark.parametrize("on_disk", [True, False])
 def test_what_was_changed_by_hand_is_known(tmp_path: Path, on_disk: bool) -> None:
     # GIVEN a deploy that was remembered
@@ -203,3 +255,47 @@ def test_a_stack_is_written_as_a_file(tmp_path: Path) -> None:
     with pytest.raises(FileExistsError):
         found.write(tmp_path / "b.yaml")
     assert not (tmp_path / "b.yaml").exists()
+
+
+def _written_with(**fields: Any) -> WrittenStack:
+    spec = _with(STORED, Configs=None, **fields)
+    return written("shop", [spec], [{"Id": "n1", "Name": "front"}], [])
+
+
+def test_volumes_get_distinct_plain_keys() -> None:
+    own = {"Labels": {"com.docker.stack.namespace": "shop"}}
+    sources = (("data-{{.Task.Slot}}", own), ("shop_data", {**own}), ("data", {}))
+    mounts = [{"Type": "volume", "Source": name, "Target": "/d", "VolumeOptions": more} for name, more in sources]
+    assert yaml.safe_load(_written_with(Mounts=mounts).text)["volumes"] == {
+        "data-.Task.Slot": {"name": "data-{{.Task.Slot}}"},
+        "data": {},
+        "data-2": {"name": "data", "external": True},
+    }
+
+
+@pytest.mark.parametrize("text", ["1234e56", "08", "0o17", "y"])
+def test_text_that_go_reads_as_another_type_is_quoted(text: str) -> None:
+    assert f"{json.dumps(text)}: {json.dumps(text)}" in _written_with(Labels={text: text}).text
+
+
+def test_every_field_that_cannot_be_written_is_named() -> None:
+    # GIVEN fields that no compose file has, of Docker 29 and of an engine that is yet to come
+    tmpfs = {"Type": "tmpfs", "Target": "/t", "TmpfsOptions": {"SizeBytes": 1, "Mode": 0o700}}
+    privileges = {"NoNewPrivileges": True, "Seccomp": {"Mode": "unconfined"}, "SELinuxContext": None}
+    spec = _with(STORED, Mounts=[tmpfs], Privileges=privileges, DNSConfig={"Options": ["ndots:2"]}, Configs=None)
+    spec["TaskTemplate"]["Resources"] |= {"SwapBytes": 1 << 27, "MemorySwappiness": 0}
+    spec["EndpointSpec"]["Ports"][0]["Name"] = "http"
+    spec |= {"Mode": {"ReplicatedJob": {"MaxConcurrent": 2, "TotalCompletions": 6}}, "Future": {"Field": "x"}}
+    network = {"Id": "n1", "Name": "shop_front", "Labels": STORED["Labels"], "EnableIPv6": True}
+    assert sorted(written("shop", [spec], [network], []).lost) == [
+        "DNSConfig.Options of web",
+        "EnableIPv6 of network shop_front",
+        "EndpointSpec.Ports[0].Name of web",
+        "Future.Field of web",
+        "Mode.ReplicatedJob.MaxConcurrent of web",
+        "Mounts[0].TmpfsOptions.Mode of web",
+        "Privileges.NoNewPrivileges of web",
+        "Privileges.Seccomp.Mode of web",
+        "Resources.MemorySwappiness of web",
+        "Resources.SwapBytes of web",
+    ]

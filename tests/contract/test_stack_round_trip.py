@@ -1,0 +1,145 @@
+"""Generated stacks on a real engine: a second deploy writes nothing, and a written file recreates the same specs.
+
+``DNET_STACK_SEEDS=200`` tries that many stacks, and ``DNET_STACK_CLI`` names the folder of another docker CLI.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from backends.change.cli.surroundings import Surroundings, newer
+from backends.change.line import parse_line
+from backends.change.service.defaults import normalized
+from backends.change.spec import nested
+from backends.change.stack.compile import deploy
+from backends.change.stack.requests import StackDeploy
+from backends.change.stack.written import compose_file
+from backends.change.steps import Lookup, Recorder
+from backends.model import STACK_LABEL
+from tests.contract.conftest import connectable
+from tests.contract.stack_generator import StackGenerator
+from tests.lab.engine_api import wait_for
+from tests.lab.lab import Lab
+
+pytestmark = pytest.mark.lab
+
+SEEDS = range(int(os.environ.get("DNET_STACK_SEEDS", "3")))
+PATH = os.pathsep.join(filter(None, (os.environ.get("DNET_STACK_CLI"), os.environ["PATH"])))
+
+
+class Stack:
+    """A stack in the lab, handled with the docker CLI, and the external objects that it uses."""
+
+    def __init__(self, lab: Lab, name: str, folder: Path) -> None:
+        self._manager, self.name, self.folder = lab.manager, name, folder
+
+    def docker(self, *words: str) -> str:
+        environ = {"PATH": PATH, "DOCKER_HOST": f"unix://{self._manager.socket}"}
+        result = subprocess.run(["docker", *words], env=environ, cwd=self.folder, capture_output=True, text=True)
+        assert result.returncode == 0, result.stderr
+        return result.stdout
+
+    def deploy(self, file: str) -> None:
+        self.docker("stack", "deploy", "--resolve-image", "never", "-c", file, self.name)
+
+    def _list(self, collection: str) -> Any:
+        return self._manager.api("GET", f"/{collection}")
+
+    def _own(self, collection: str) -> list[Any]:
+        return [
+            item
+            for item in self._list(collection)
+            if nested(item.get("Spec", item), "Labels", STACK_LABEL) == self.name
+        ]
+
+    def remove(self) -> None:
+        for collection in ("services", "configs", "networks"):
+            for item in self._own(collection):
+                self._manager.api("DELETE", f"/{collection}/{item.get('ID') or item['Id']}")
+        wait_for(lambda: not self._own("networks"), "the networks to go", 30)
+
+    def state(self) -> dict[str, Any]:
+        """Services, and the networks and configs that they use, with names in place of IDs."""
+        names = {network["Id"]: network["Name"] for network in self._list("networks")}
+        names |= {config["ID"]: config["Spec"]["Name"] for config in self._list("configs")}
+        state = {item["Spec"]["Name"]: _comparable(normalized(item["Spec"]), names) for item in self._own("services")}
+        used = repr(state)
+        for config in self._own("configs"):
+            if repr(config["Spec"]["Name"]) in used:
+                state[f"config {config['Spec']['Name']}"] = config["Spec"]
+        for network in self._own("networks"):
+            subnets = [pool["Subnet"] for pool in network["IPAM"]["Config"] or () if pool["Subnet"].startswith("172.")]
+            settings = [network[key] for key in ("Driver", "Attachable", "Internal", "Labels")]
+            state[f"network {network['Name']}"] = (settings, network["Options"].get("note"), subnets)
+        return state
+
+    async def planned_writes(self, engine: Lookup, file: str) -> list[str]:
+        """What a deploy would write, except for jobs that only run again."""
+        request = parse_line(f"docker stack deploy --resolve-image never -c {file} {self.name}")
+        assert isinstance(request, StackDeploy)
+        recorder = Recorder(engine)
+        await deploy(request, recorder, Surroundings(environ={"PATH": PATH}, folder=str(self.folder)))
+        compiled = recorder.compiled(request)
+        jobs = [t.name for t in compiled.targets if t.before == t.after and nested(t.after, "Mode", "ReplicatedJob")]
+        return [f"{step.path} {step.body}" for step in compiled.writes if nested(step.body, "Name") not in jobs]
+
+
+def _comparable(value: Any, names: dict[str, str], key: str = "") -> Any:
+    """Without empty objects and the orders that the CLI chooses at random."""
+    if isinstance(value, dict):
+        members = {name: _comparable(member, names, name) for name, member in value.items()}
+        return {name: member for name, member in members.items() if member != {} or key == "Mode"}
+    if isinstance(value, list):
+        items = [_comparable(member, names) for member in value]
+        if key == "Aliases":
+            return sorted(set(items))
+        return sorted(items, key=repr) if key in ("Configs", "Secrets", "Ports") else items
+    return names.get(value, value)
+
+
+@pytest.fixture
+def stack(lab: Lab, tmp_path: Path, seed: int) -> Iterator[Stack]:
+    stack = Stack(lab, f"trip{seed}", tmp_path)
+    outer = f"{stack.name}-outer"
+    (tmp_path / "content").write_bytes(b"\x00\xff $x\n")
+    stack.docker("network", "create", "--driver", "overlay", outer)
+    for kind in ("config", "secret"):
+        stack.docker(kind, "create", outer, "content")
+    try:
+        yield stack
+    finally:
+        stack.remove()
+        for kind in ("network", "config", "secret"):
+            stack.docker(kind, "rm", outer)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_a_generated_stack_round_trips(lab: Lab, stack: Stack, seed: int) -> None:
+    engine = connectable(str(lab.manager.socket))
+    await engine.connect()
+    try:
+        # GIVEN a stack that docker has deployed
+        client = stack.docker("version", "--format", "{{.Client.Version}}")
+        generator = StackGenerator(seed, stack.name, modern=not newer("27.1", client))
+        (stack.folder / "generated.yaml").write_text(generator.text(services=6))
+        stack.deploy("generated.yaml")
+        original = stack.state()
+        # THEN its file changes nothing
+        assert await stack.planned_writes(engine, "generated.yaml") == []
+        # WHEN a file is written from it, THEN nothing is left out, and that file changes nothing either
+        written = await compose_file(Recorder(engine), stack.name)
+        written.write(stack.folder / "written.yaml")
+        assert written.lost == ()
+        assert await stack.planned_writes(engine, "written.yaml") == []
+        # WHEN docker deploys it to a swarm without the stack, THEN the specs are the same
+        stack.remove()
+        stack.deploy("written.yaml")
+        assert stack.state() == original
+    finally:
+        await engine.aclose()
