@@ -302,6 +302,7 @@ class DnetApp(App[object], inherit_bindings=False):
 
     def resume(self) -> None:
         """Somebody sees it again."""
+        self.main.hearing.terminal_returned()
         if self._bridge is not None:
             self._bridge.resume()
 

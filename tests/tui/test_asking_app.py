@@ -168,7 +168,7 @@ async def test_what_the_user_asked_for_opens_at_once() -> None:
         assert await asking is None
 
 
-async def test_an_unknown_key_is_trusted_by_its_button_only() -> None:
+async def test_an_unknown_key_is_trusted_only_when_confirmed() -> None:
     app, nodes = stage()
     async with app.run_test(size=(80, 24)) as pilot:
         asking = asyncio.create_task(nodes.desk.ask(world.HOST_KEY))
@@ -176,9 +176,9 @@ async def test_an_unknown_key_is_trusted_by_its_button_only() -> None:
         await pilot.press("A")
         await until(pilot, app, "Unknown host key", world.NEW, "Trust and connect")
         # WHEN other keys are pressed THEN nothing is answered
-        await pilot.press("y", "t", "space")
+        await pilot.press("A", "t", "space")
         assert not asking.done()
-        await pilot.press("tab", "enter")
+        await pilot.press("y")
         assert await asking == YES
 
 

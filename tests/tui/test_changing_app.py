@@ -183,7 +183,7 @@ async def test_what_stops_something_asks_one_line_which_esc_declines() -> None:
         await s.pilot.press("escape")
         await s.see("cancelled, nothing was sent")
         assert (s.replicas("webapp1"), s.outcomes) == (3, ["cancelled"])
-        # WHEN it is asked again, THEN its key does it, and enter alone does not
+        # WHEN it is asked again, THEN y does it
         await s.line("scale webapp1=1")
         await s.see("Scale webapp1?")
         await s.pilot.press("y")
@@ -449,7 +449,7 @@ async def test_who_leaves_is_told_of_a_change_that_is_being_watched_and_stays_by
         await s.until(lambda: s.app._exit, "the end")
 
 
-async def test_the_key_that_quits_leaves_at_once_where_it_is_pressed_again() -> None:
+async def test_quitting_with_an_unanswered_change_is_confirmed_by_y() -> None:
     async with stage() as s:
         # GIVEN a change that was sent and is not answered
         s.server.faults.set("/services/create", "hang")
@@ -459,8 +459,8 @@ async def test_the_key_that_quits_leaves_at_once_where_it_is_pressed_again() -> 
         await s.pilot.press("ctrl+q")
         await s.see("slow: sent, and not answered;")
         await s.see("as unknown.")
-        # WHEN the key is pressed again THEN the program ends
-        await s.pilot.press("ctrl+q")
+        # WHEN it is confirmed THEN the program ends
+        await s.pilot.press("y")
         await s.until(lambda: s.app._exit, "the end")
 
 
@@ -712,8 +712,8 @@ async def test_a_change_that_does_not_say_where_it_was_made_is_asked_about(
         await s.pilot.press(key)
         await s.see("This entry of an older dnet-tui")
         await s.see(f"the swarm {str(s.server.world.cluster['ID'])[:12]} of manager-1, context lab")
-        # and enter does not answer it
-        await s.pilot.press("enter")
+        # and the same key again does not answer it
+        await s.pilot.press(key)
         assert s.replicas("webapp1") == 3
         await s.pilot.press("y")
         await s.until(lambda: s.replicas("webapp1") == count, "the change")

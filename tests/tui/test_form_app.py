@@ -569,6 +569,6 @@ async def test_quitting_asks_where_a_form_is_half_filled(tmp_path: Path) -> None
         await pilot.press("ctrl+q")
         await until(pilot, shows(app, "kept as a draft, without its secrets"))
         assert app.is_running
-        # WHEN it is pressed once more, THEN the program ends
-        await pilot.press("ctrl+q")
+        # WHEN it is confirmed, THEN the program ends
+        await pilot.press("y")
         await until(pilot, lambda: not app.is_running)

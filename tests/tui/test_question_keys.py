@@ -56,21 +56,22 @@ def asked(s: Stage) -> bool:
     return isinstance(s.app.main.prompt_pane.asked, Confirm)
 
 
-async def test_a_restart_is_answered_by_its_key_or_y_and_never_by_enter(clock: ByHand) -> None:
+async def test_a_restart_is_confirmed_by_y_and_never_by_its_own_key(clock: ByHand) -> None:
     async with stage() as s:
         await on_webapp1(s)
         # GIVEN the question of a restart, which says its keys
         await s.pilot.press("r")
         await s.see(RESTART)
-        await s.see("y or r does it")
+        await s.see("y does it")
         # WHEN keys come at once, as of somebody who is typing THEN they do not answer
         await s.pilot.press("y", "enter", "r")
         clock.pass_by(0.3)
         await s.pilot.press("y")
         assert not restarted(s)
-        # WHEN enter is pressed after a while THEN nothing happens
+        # WHEN its own key is pressed after a while THEN nothing happens
         clock.pass_by(2)
-        await s.pilot.press("enter")
+        await s.pilot.press("r")
+        clock.pass_by(2)
         assert RESTART in screen_text(s.app)
         # WHEN y is pressed THEN it is done
         clock.pass_by(2)
@@ -78,25 +79,58 @@ async def test_a_restart_is_answered_by_its_key_or_y_and_never_by_enter(clock: B
         await s.until(lambda: restarted(s), "the restart")
 
 
-async def test_a_key_that_is_held_down_does_not_answer_its_own_question(clock: ByHand) -> None:
+async def test_a_y_that_is_held_down_does_not_answer_the_next_question(clock: ByHand) -> None:
+    async with stage() as s:
+        s.app.main.change("docker service scale webapp1=1\ndocker service update --force webapp1", targets=())
+        await s.see("Scale webapp1?")
+        clock.pass_by(1)
+        await s.pilot.press("y")
+        await s.see(RESTART)
+        # WHEN the key repeats, for the first time after longer than it is to be released
+        clock.pass_by(0.66)
+        for _ in range(9):
+            await s.pilot.press("y")
+            clock.pass_by(0.04)
+        clock.pass_by(0.6)
+        # THEN it was not let go
+        assert asked(s)
+        # WHEN it was, and is pressed once THEN it is done
+        await s.pilot.press("y")
+        clock.pass_by(0.2)
+        await s.until(lambda: restarted(s), "the restart")
+
+
+@pytest.mark.parametrize("typed", ["yes", "y", "no"])
+async def test_the_rest_of_a_typed_answer_does_not_reach_the_list(clock: ByHand, typed: str) -> None:
     async with stage() as s:
         await on_webapp1(s)
         await s.pilot.press("r")
         await s.see(RESTART)
-        # WHEN the key repeats, for the first time after longer than it is to be released
-        clock.pass_by(0.66)
-        for _ in range(30):
-            await s.pilot.press("r")
-            clock.pass_by(0.04)
-        clock.pass_by(0.4)
-        # THEN it was not let go
-        assert not restarted(s)
-        # WHEN it was, and is pressed once THEN it is done
-        clock.pass_by(0.5)
-        await s.pilot.press("r")
-        assert not restarted(s)
-        clock.pass_by(0.2)
-        await s.until(lambda: restarted(s), "the restart")
+        place = s.app.main.place
+        clock.pass_by(1)
+        await s.pilot.press(*typed, "enter")
+        await s.until(lambda: restarted(s) or s.outcomes == ["cancelled"], "the answer")
+        assert restarted(s) == (typed != "no")
+        assert s.app.main.place == place
+        assert not s.app.main.has_keys_elsewhere
+
+
+async def test_ctrl_d_after_a_shell_or_editor_is_dropped_for_as_long_as_it_repeats(clock: ByHand) -> None:
+    async with stage() as s:
+        await on_webapp1(s)
+        # GIVEN a terminal that was just given back
+        s.app.pause()
+        s.app.resume()
+        # WHEN ^d comes again and again THEN none is an action
+        for _ in range(4):
+            clock.pass_by(1)
+            await s.pilot.press("ctrl+d")
+            await s.see("^d ignored")
+        assert not s.app.main.has_keys_elsewhere
+        # WHEN it comes after a pause THEN it is meant
+        clock.pass_by(2)
+        await s.pilot.press("ctrl+d")
+        await s.see("nothing has been done yet")
 
 
 async def test_the_enter_of_a_line_held_down_does_not_answer_its_plan(clock: ByHand) -> None:
@@ -169,9 +203,8 @@ async def test_who_leaves_is_told_of_a_question_that_waits(clock: ByHand, answer
             clock.pass_by(0.04)
         clock.pass_by(1)
         assert not s.app._exit
-        # WHEN it is pressed again THEN the program ends
-        await s.pilot.press("ctrl+q")
-        clock.pass_by(0.2)
+        # WHEN it is confirmed THEN the program ends
+        await s.pilot.press("y")
         await s.until(lambda: s.app._exit, "the end")
 
 

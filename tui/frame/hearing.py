@@ -23,6 +23,10 @@ if TYPE_CHECKING:
 STILL = 0.5
 #: Seconds within which a key that is held down comes again.
 REPEAT = 0.15
+#: Seconds after a shell or editor ended, or after the last dropped ``^d``, within which a ``^d`` was meant for it.
+EOF_WINDOW = 1.5
+#: ``^d``, and the NUL that Linux makes of one typed while the terminal was between two programs.
+_EOF_KEYS = ("ctrl+d", "ctrl+@")
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,8 +37,6 @@ class Cause:
     """Number of keys up to this one."""
     place: Place
     """Place where it was pressed."""
-    key: str = ""
-    """Its name, where it is that of the action; empty where a line or a value was entered."""
 
 
 #: Work that a key begins has it with it: what is begun in a task's context is known to all that it starts.
@@ -77,6 +79,9 @@ class Hearing:
         self._pause = math.inf
         """Seconds since the key before the last one, where that was the same."""
         self._due: Later | None = None
+        self._eof_until = -math.inf
+        self._rest, self._rest_until = "", -math.inf
+        """Letters that may follow an answer, and until when."""
 
     def interrupt(self) -> None:
         """Something has the keys now that no key has asked for at this moment."""
@@ -98,6 +103,31 @@ class Hearing:
                 return False
             self._deaf_since = None
         return True
+
+    def terminal_returned(self) -> None:
+        """A shell or an editor has given the terminal back."""
+        self._eof_until = self.clock.now() + EOF_WINDOW
+
+    def is_late_eof(self) -> bool:
+        """Tells whether the key that has just come is a ``^d`` for a program that has ended; here it would remove."""
+        key, now = self._last
+        if key not in _EOF_KEYS or now >= self._eof_until:
+            return False
+        self._eof_until = max(self._eof_until, now + EOF_WINDOW)
+        return True
+
+    def answered(self, rest: str) -> None:
+        """A dialog was answered by the first letter of a word; ``rest`` and ``enter`` may follow out of habit."""
+        self._rest, self._rest_until = rest, self._last[1] + STILL
+
+    def is_rest_of_answer(self) -> bool:
+        """Tells whether the key that has just come continues a ``yes`` or ``no`` that has already answered."""
+        key, now = self._last
+        in_time, self._rest_until = now < self._rest_until, -math.inf
+        if in_time and key and key == self._rest[:1]:
+            self.answered(self._rest[1:])
+            return True
+        return in_time and key == "enter"
 
     def if_pressed_anew(self, call: Callable[[], None]) -> None:
         """Calls if the key that has just come had been let go, and is not the first repeat of one held down. Where

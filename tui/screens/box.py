@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import cast
 
@@ -26,6 +26,23 @@ WIDTH = 104
 ROOMY = 120
 
 
+def answer_key(screen: ScreenUi, key: str, does: str, answer: Callable[[bool], None]) -> None:
+    """The rule of every dialog, for a key that is none of its own: ``y`` confirms, ``n`` declines, and any other key
+    says so. ``does`` is what ``y`` does; empty where there is nothing to confirm."""
+    hearing = screen.hearing
+    if key == "y" and does:
+        hearing.answered("es")
+        # Held down, it would answer one question after the other.
+        hearing.if_pressed_anew(lambda: answer(True))
+    elif key == "n":
+        hearing.answered("o")
+        answer(False)
+    else:
+        screen.hint(f"y {does}, n or esc cancels" if does else "nothing to confirm here; n or esc closes")
+        # The user is typing for something else, and a "y" may follow.
+        hearing.interrupt()
+
+
 class Button(Struct, frozen=True):
     """Button; ``act`` is given to :meth:`Content.chosen`."""
 
@@ -34,7 +51,10 @@ class Button(Struct, frozen=True):
 
 
 class Content:
-    """Content of a box and its keys. ``at`` is the field or button that has the focus, from 0."""
+    """Content of a box and its keys. ``at`` is the field or button that has the focus, from 0.
+
+    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` are the same in every box: ``press`` takes them only as text.
+    """
 
     docked = True
     """Over the detail, beside which the list goes on; else in the middle."""
@@ -46,9 +66,27 @@ class Content:
     """Cells at most where it stands in the middle."""
     cursor = -1
     """Row of its body that stays in sight; -1 for none."""
+    confirms = "go"
+    """Act of the button that ``y`` presses. While that cannot be pressed yet, its act is ``closed``."""
+    does = "does it"
+    """What ``y`` does, for the row of keys."""
 
     def __init__(self) -> None:
         self.at = 0
+
+    @property
+    def typing(self) -> bool:
+        """Tells whether letters go into a field."""
+        return self.at < self.fields
+
+    @property
+    def yes(self) -> str:
+        """The act of ``y``; empty where there is nothing to confirm."""
+        return next((button.act for button in self.buttons() if button.act in (self.confirms, "closed")), "")
+
+    def all_keys(self) -> Sequence[tuple[str, str]]:
+        """Its own keys, after ``y`` where that confirms."""
+        return (("y", self.does), *self.keys()) if self.yes and not self.typing else self.keys()
 
     def title(self) -> str:
         """Returns the title in the upper edge."""
@@ -180,13 +218,16 @@ class Box(Widget):
                 step = 1 if event.key == "right" else -1
                 content.at = content.fields + (content.at - content.fields + step) % len(content.buttons())
             case key:
-                if not content.press(key, event.character):
-                    self._scroll(key)
-                    if event.is_printable:
-                        # Somebody is typing, for something else: the rest of it is not for this box either.
-                        self._screen.hearing.interrupt()
+                if not content.press(key, event.character) and not self._scroll(key) and not content.typing:
+                    does = content.does if content.yes else ""
+                    answer_key(self._screen, key, does, lambda yes: self._answer(content, yes))
         self.again()
         return True
+
+    def _answer(self, content: Content, yes: bool) -> None:
+        if self.content is content:
+            content.chosen(content.yes if yes else "cancel")
+            self.again()
 
     def _choose(self, content: Content) -> None:
         """Presses the button that has the focus."""
@@ -202,10 +243,11 @@ class Box(Widget):
         self.again()
         return True
 
-    def _scroll(self, key: str) -> None:
+    def _scroll(self, key: str) -> bool:
         page = max(1, self._room - 1)
         step = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -9999, "end": 9999}.get(key, 0)
         self._top = max(0, min(self._top + step, len(self._rows) - self._room))
+        return step != 0
 
     # Drawing
 
@@ -283,7 +325,7 @@ class Box(Widget):
                 _edge("╭", "╮", ((content.title(), "strong bold"),), content.note(), width, tone), width, base
             )
         if y == height - 1:
-            words = key_line(*content.keys()) if self.active else (("keys go to the list", "muted"),)
+            words = key_line(*content.all_keys()) if self.active else (("keys go to the list", "muted"),)
             return painter.strip(_edge("╰", "╯", words, "", width, tone), width, base)
         row: Line = ()
         inner, tail = y - 1, height - 2 - len(self._tail)
@@ -299,7 +341,7 @@ class Box(Widget):
         """Its keys in the last row."""
         content = self.content
         if content is not None:
-            row = line(" ", key_line(*content.keys()))
+            row = line(" ", key_line(*content.all_keys()))
             bar.show([BarItem(row)], [BarItem((("keys go to the box ", "muted"),), drop=1)], base="on_surf")
 
     def on_click(self, event: events.Click) -> None:

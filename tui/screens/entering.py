@@ -56,6 +56,7 @@ class HelperQuestion(Content):
 
     docked = False
     tone = "warn"
+    confirms, does = "start", "starts"
 
     def __init__(
         self, screen: ScreenUi, entered: Sequence[Entered], answer: Callable[[bool], None], *, without: bool

@@ -489,15 +489,16 @@ class MainScreen(Screen[None]):
         if event.key == "escape" and self.toast.text:
             self.toast.hide()
             return
-        self.toast.seen(event)
         heard = self.hearing.hears(event)
+        if self.hearing.is_rest_of_answer():
+            return
+        if self.hearing.is_late_eof() and not self.typed_ahead.on:
+            self.hint("^d ignored: the shell or editor had already ended")
+            return
+        self.toast.seen(event)
         CAUSE.set(Cause(self.hearing.count, self.past.place))
         if self.keymap.goes_through(event.key) and self.keymap.does(event.key, "quit"):
-            if self.prompt_pane.is_open:
-                # Held down, it would answer the question whether to leave.
-                self.hearing.if_pressed_anew(lambda: self.press(event.key))
-            else:
-                self.press(event.key)
+            self.press(event.key)
             return
         if self.typed_ahead.on and not (heard and self.has_keys_elsewhere):
             if event.key not in ("escape", "ctrl+c") or not self.give_up_entering():
@@ -558,8 +559,7 @@ class MainScreen(Screen[None]):
 
     def press(self, key: str) -> None:
         """Runs the action of a key, as if it was pressed."""
-        cause = Cause(self.hearing.count, self.past.place)
-        CAUSE.set(replace(cause, key=key))
+        CAUSE.set(Cause(self.hearing.count, self.past.place))
         page = self.page
         targets = page.targets
         kind = targets[0].kind if targets else None
@@ -568,7 +568,6 @@ class MainScreen(Screen[None]):
             self.run_action_spec(action)
         else:
             self.hint(self.keymap.elsewhere(key, view=self.place.view, kind=kind))
-        CAUSE.set(cause)
 
     def on_bar_clicked(self, message: Bar.Clicked) -> None:
         """A tab, a count or a key in the footer was clicked."""
@@ -865,6 +864,6 @@ class MainScreen(Screen[None]):
         open_prompt(self, what, keys, label)
 
     def leave(self) -> None:
-        """Ends the program; where a change is under way or a form half filled, asks first, and only once."""
+        """Ends the program; where a change is under way or a form half filled, asks first."""
         if not ask_to_leave(self, self._underway):
             self.app.exit()

@@ -24,6 +24,7 @@ class ReplicaPicker(Content):
     """Slot, state, node, address and how the node is reached; the best is under the cursor."""
 
     docked = False
+    confirms, does = "open", "opens"
 
     def __init__(self, screen: ScreenUi, key: Key, choice: Sequence[Entrance], request: ExecRequest) -> None:
         super().__init__()

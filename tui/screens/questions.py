@@ -42,6 +42,7 @@ class SecretContent(QuestionContent):
     """Question for a line to type: a passphrase, a password, a code."""
 
     fields = 1
+    confirms, does = "answer", "answers"
 
     def __init__(self, asking: Asking, question: Question) -> None:
         super().__init__(asking, question)
@@ -101,6 +102,7 @@ class HostKeyContent(QuestionContent):
 
     docked = False
     tone = "warn"
+    confirms, does = "trust", "trusts it"
 
     def note(self) -> str:
         """Nothing happens before it is answered."""
@@ -114,7 +116,6 @@ class HostKeyContent(QuestionContent):
         return (Button("Cancel", "decline"), Button("Trust and connect", "trust"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        """No key but that of the button trusts it."""
         return (("esc", "cancels"), ("tab", "moves"), ("c", "copies the fingerprint"))
 
     def press(self, key: str, character: str | None) -> bool:

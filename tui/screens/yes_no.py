@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from tui.screens.box import answer_key
 from tui.screens.prompt import Asked
 from tui.screens.protocol import ScreenUi
 from tui.text.fit import wrap
-from tui.text.span import Line
+from tui.text.span import Line, line
 
 
 class YesNo(Asked):
-    """``y`` is yes, ``esc`` and ``n`` are no; ``enter`` does nothing."""
+    """Takes the keys of every dialog: ``y`` is yes, ``n`` and ``esc`` are no, ``enter`` presses the focused button."""
+
+    labels = ("Cancel", "Yes")
 
     def __init__(
         self, screen: ScreenUi, title: str, sentences: Sequence[str], does: str, answer: Callable[[bool], None]
@@ -19,6 +22,7 @@ class YesNo(Asked):
         """``does`` says what ``y`` does, in the words of the last row: ``sends it``."""
         self._screen, self._title, self._sentences = screen, title, sentences
         self._does, self._hear = does, answer
+        self._on_yes = False
 
     @classmethod
     async def answered(cls, screen: ScreenUi, title: str, sentences: Sequence[str], does: str) -> bool:
@@ -28,28 +32,33 @@ class YesNo(Asked):
     def title(self) -> str:
         return self._title
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, cells: int) -> Sequence[Line]:
+        """Rows above the buttons."""
         return [((row, ""),) for text in self._sentences for row in wrap(text, cells, limit=4)]
 
+    def rows(self, cells: int) -> Sequence[Line]:
+        on, off = "onaccent on_accent bold", "strong on_field"
+        no, yes = self.labels
+        buttons = line((f"  {no}  ", off if self._on_yes else on), "  ", (f"  {yes}  ", on if self._on_yes else off))
+        # On a low terminal the buttons stay.
+        return [*self.body(cells)[: max(1, self._screen.size.height - 6)], buttons]
+
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("y", self._does),)
+        return (("y", self._does), ("tab", "moves"))
 
     def left(self) -> None:
         self._hear(False)
 
     def press(self, key: str, character: str | None) -> None:
-        if character in ("y", "n"):
-            self.answer(character == "y")
+        if key in ("tab", "shift+tab", "left", "right"):
+            self._on_yes = not self._on_yes
+        elif key == "enter":
+            self._screen.hearing.if_pressed_anew(lambda: self.answer(self._on_yes))
         else:
-            self.ignore(f"y {self._does}, esc cancels")
+            answer_key(self._screen, key, self._does, self.answer)
 
     def answer(self, yes: bool) -> None:
         """Closes the question and gives the answer."""
         if self._screen.prompt_pane.asked is self:
             self._screen.prompt_pane.close()
             self._hear(yes)
-
-    def ignore(self, hint: str) -> None:
-        """A key that is no answer: whoever types it means something else, and a "y" may follow."""
-        self._screen.hearing.interrupt()
-        self._screen.hint(hint)

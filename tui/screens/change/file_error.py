@@ -23,6 +23,7 @@ class FileError(Content):
 
     docked = False
     tone = "err"
+    confirms, does = "again", "reads it again"
 
     def __init__(self, screen: ScreenUi, error: FlagError, file: FilePlace, again: Callable[[], None]) -> None:
         super().__init__()
@@ -61,7 +62,7 @@ class FileError(Content):
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "closes"), ("tab", "moves"), ("e", "edits the file"), ("r", "reads it again"), ("↑↓", "scroll"))
+        return (("esc", "closes"), ("tab", "moves"), ("e", "edits the file"), ("↑↓", "scroll"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key not in ("e", "r") or (key == "e" and self._file.path == "-"):

@@ -210,7 +210,7 @@ class ChangeFlow:
         def question(answer: Callable[[bool], None]) -> Asked | Content:
             production = screen.session.mark == "production"
             if whole.plan.verdict is Verdict.ASK and not _is_long(whole.plan):
-                return Confirm(screen, whole.plan, production, answer)
+                return Confirm(screen, whole.plan, answer)
             return PlanContent(screen, whole, production, answer, change.title)
 
         asks = whole.plan.verdict is not Verdict.DO or bool(whole.plan.services) or isinstance(batch, AllOrNone)

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from tui.look.symbols import sym
-from tui.screens.prompt import Asked
 from tui.screens.protocol import ScreenUi
+from tui.screens.yes_no import YesNo
 from tui.text.fit import wrap
-from tui.text.span import Line, line
+from tui.text.span import Line
 
 if TYPE_CHECKING:
     from backends.change.run.watch import Goal
@@ -75,9 +75,10 @@ class Underway:
 
 def ask_to_leave(screen: ScreenUi, underway: Underway) -> bool:
     """Asks whether to quit, where something is under way or a form half filled; a change that was not sent is dropped
-    then, whatever the answer. ``False`` where there is nothing to ask, or it is being asked."""
+    then, whatever the answer. ``False`` where there is nothing to ask."""
     if isinstance(screen.prompt_pane.asked, Leaving):
-        return False
+        screen.hint("y quits, n or esc stays")
+        return True
     sent, dropped = underway.sentences(screen.joining())
     dropped += filter(None, [screen.page.half_filled])
     dropped += [f"{words}: the copy is ended, and nothing of it is left." for words in screen.copying]
@@ -92,12 +93,14 @@ def ask_to_leave(screen: ScreenUi, underway: Underway) -> bool:
     return True
 
 
-class Leaving(Asked):
-    """Stay has the focus; the key that asked quits at once."""
+class Leaving(YesNo):
+    """The question whether to quit."""
+
+    labels = ("Stay", "Quit")
 
     def __init__(self, screen: ScreenUi, sent: Sequence[str], dropped: Sequence[str]) -> None:
-        self._screen, self._sent, self._dropped = screen, sent, dropped
-        self._quit = False
+        super().__init__(screen, "", (), "quits", lambda yes: screen.dnet.exit() if yes else None)
+        self._sent, self._dropped = sent, dropped
 
     def title(self) -> str:
         if not self._sent:
@@ -106,7 +109,7 @@ class Leaving(Asked):
             "Quit? A change is under way" if len(self._sent) == 1 else f"Quit? {len(self._sent)} changes are under way"
         )
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, cells: int) -> Sequence[Line]:
         out: list[Line] = []
         for text in self._sent:
             out += [((row, ""),) for row in wrap(f"{sym('changing')} {text}", cells, limit=2)]
@@ -114,20 +117,7 @@ class Leaving(Asked):
             out += [((row, "muted"),) for row in wrap(text, cells, limit=2)]
         if len(out) > _MOST:
             out = [*out[: _MOST - 1], (("… and more; :journal has those that were sent", "muted"),)]
-        on, off = "onaccent on_accent bold", "strong on_field"
-        return [*out, line(("  Stay  ", off if self._quit else on), "  ", ("  Quit  ", on if self._quit else off))]
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        quit_key = self._screen.keymap.key("quit")
-        return (("enter", "quits" if self._quit else "stays"), ("tab", "moves"), (quit_key, "quits at once"))
+        return out
 
     def escapes(self) -> str:
         return "stays"
-
-    def press(self, key: str, character: str | None) -> None:
-        if key in ("tab", "shift+tab", "left", "right"):
-            self._quit = not self._quit
-        elif key == "enter":
-            self._screen.prompt_pane.close()
-            if self._quit:
-                self._screen.dnet.exit()

@@ -67,6 +67,7 @@ class HeldBox(Content):
     docked = False
     width = 122
     tone = "err"
+    does = "lets go"
 
     def __init__(self, screen: ScreenUi, network: Network, found: Survey, original: str = "") -> None:
         super().__init__()
@@ -113,8 +114,8 @@ class HeldBox(Content):
     def keys(self) -> Sequence[tuple[str, str]]:
         count = len(self._ways)
         pairs = [("↓ ↑", "choose")] if count > 1 else []
-        pairs += [("1" if count == 1 else f"1 to {count}", "lets go")] if count else []
-        return (*pairs, ("o", "goes to it"), ("n", "new network"), ("esc", "closes"))
+        pairs += [(f"1 to {count}", "by number")] if count > 1 else []
+        return (*pairs, ("o", "goes to it"), ("N", "new network"), ("esc", "closes"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "up", "j", "k") and self._ways:
@@ -124,7 +125,7 @@ class HeldBox(Content):
             self._let_go(self._ways[self._row])
         elif key == "o" and self._ways:
             self._go(self._ways[self._row])
-        elif key == "n":
+        elif key == "N":
             self._screen.box.close()
             self._screen.go(Place("form", argument="network-create"))
         else:

@@ -92,6 +92,10 @@ class PruneBox(Content):
     def _open(self) -> bool:
         return bool(self.going) and (self._typed is None or self._typed.is_typed)
 
+    @property
+    def typing(self) -> bool:
+        return self._typing_label or super().typing
+
     def title(self) -> str:
         return "Prune networks"
 
@@ -125,7 +129,6 @@ class PruneBox(Content):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (
-            ("↓ ↑", "moves"),
             ("space", "marks"),
             ("t", "older"),
             ("=", "label"),

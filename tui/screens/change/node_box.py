@@ -42,6 +42,7 @@ class NodeBox(Content):
     """Each way says what it does before it is chosen, and shows its plan after that."""
 
     docked = False
+    confirms, does = "choose", "chooses"
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, ways: Sequence[NodeChange]) -> None:
         """``ways`` stay as they are: none moves under the cursor when somebody else changes the node."""
@@ -72,7 +73,7 @@ class NodeBox(Content):
         return (Button("Choose", "choose"), Button("Cancel", "cancel"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("↑↓", "choose"), ("enter", "shows its plan"), ("esc", "closes"))
+        return (("↑↓", "move"), ("enter", "shows its plan"), ("esc", "closes"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "j", "up", "k") and self._ways:

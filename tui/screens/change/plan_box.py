@@ -94,7 +94,8 @@ class PlanContent(Content):
     def keys(self) -> Sequence[tuple[str, str]]:
         copies = "^y" if self._typed is not None and self.at == 0 else "c"
         pause = (("p", f"{self._milder[0]} instead"),) if self._milder is not None and copies == "c" else ()
-        return (("esc", "cancels"), ("tab enter", "does it"), (copies, "copies the command"), *pause, ("↑↓", "scroll"))
+        enter = (("enter", "does it"),) if self.typing else ()
+        return (("esc", "cancels"), *enter, (copies, "copies the command"), *pause, ("↑↓", "scroll"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "ctrl+y":
@@ -158,12 +159,12 @@ class DryRun(Content):
         return self._prepared.changes and not self._screen.session.readonly
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "closes"), ("↑↓", "scroll"), ("c", "copies the command"), ("y", "copies the requests as JSON"))
+        return (("esc", "closes"), ("↑↓", "scroll"), ("c", "copies the command"), ("J", "copies the requests"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
             self._screen.copy(self._prepared.plan.command, "the command")
-        elif key == "y":
+        elif key == "J":
             self._screen.copy(json.dumps(self._prepared.plan.requests, indent=2), "the requests")
         else:
             return False

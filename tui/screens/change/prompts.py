@@ -13,13 +13,11 @@ from backends.errors import BackendError
 from backends.model import Image, Key, Kind, Service, Task
 from backends.state.wording import listing, short_image
 from tui.actions.changing import LinePreview, meaning, name_in_line
-from tui.actions.keys.names import display
 from tui.actions.objects import name_of, vanished
 from tui.details.prompts import Tag, effect, failing, labelled, pace, scale_rows, tags
 from tui.details.sheet import hung
-from tui.frame.hearing import CAUSE, STILL
+from tui.frame.hearing import STILL
 from tui.frame.line_edit import LineEdit
-from tui.frame.titles import keys as key_line
 from tui.look.symbols import sym
 from tui.screens.prompt import Asked
 from tui.screens.protocol import ScreenUi
@@ -307,56 +305,19 @@ class ImagePrompt(_OfServices):
 
 
 class Confirm(YesNo):
-    """Question before something stops. ``y`` does it, or the key that asked for it, once that was let go; ``enter``
-    does nothing until ``tab`` went to a button. In production it stands on Cancel."""
+    """Question before something stops."""
 
-    def __init__(self, screen: ScreenUi, plan: Plan, production: bool, answer: Callable[[bool], None]) -> None:
+    def __init__(self, screen: ScreenUi, plan: Plan, answer: Callable[[bool], None]) -> None:
         super().__init__(screen, f"{plan.title}?", (), "does it", answer)
-        self._plan, self._production = plan, production
-        self._at: bool | None = False if production else None
-        """The button that has the focus: ``True`` does it."""
-        cause = CAUSE.get()
-        self._own = cause.key if cause is not None and not production else ""
+        self._plan, self.labels = plan, ("Cancel", plan.title)
 
     def right(self) -> str:
         return self._plan.shown
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, cells: int) -> Sequence[Line]:
         out: list[Line] = [((text, ""),) for text in wrap(self._plan.sentence, cells, limit=5)]
         for warning in self._plan.warned:
             out += [((text, "warn"),) for text in wrap(f"{sym('look')} {warning}", cells, limit=4)]
         for word, text in self._plan.facts:
             out.append(line((f"{word:<12}", "muted"), text))
-        on, off = "onaccent on_accent bold", "strong on_field"
-        buttons = line(
-            ("  Cancel  ", on if self._at is False else off),
-            "  ",
-            (f"  {self._plan.title}  ", on if self._at else off),
-            "" if self._production else line("  ", *key_line((self._yes, "does it"))),
-        )
-        # On a low terminal the buttons stay.
-        room = max(1, min(_ROWS, self._screen.size.height - 6))
-        return [*out[:room], buttons]
-
-    @property
-    def _yes(self) -> str:
-        """The keys that do it."""
-        return f"y or {display(self._own)}" if self._own and self._own != "y" else "y"
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        if self._at is None:
-            return ((self._yes, "does it"), ("tab", "moves"))
-        return (("enter", "does it" if self._at else "cancels"), ("tab", "moves"))
-
-    def press(self, key: str, character: str | None) -> None:
-        if key in ("tab", "shift+tab", "left", "right"):
-            self._at = not self._at
-        elif key == "enter" and self._at is not None:
-            yes = self._at
-            self._screen.hearing.if_pressed_anew(lambda: self.answer(yes))
-        elif key == self._own:
-            self._screen.hearing.if_pressed_anew(lambda: self.answer(True))
-        elif key == "y" and not self._production:
-            self.answer(True)
-        else:
-            self.ignore("tab moves to the buttons, enter presses" if self._production else f"{self._yes} does it")
+        return out[:_ROWS]

@@ -67,6 +67,10 @@ class ConflictContent(Content):
     def _left(self) -> int:
         return self._conflicts - len(self._choices)
 
+    @property
+    def typing(self) -> bool:
+        return False
+
     def title(self) -> str:
         return f"{self._name} was changed meanwhile"
 
@@ -135,12 +139,15 @@ class ConflictContent(Content):
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (*self._screen.keymap.own.pairs(("conflict",)), (self._screen.keymap.key("back") or "esc", "back"))
+        pairs = [pair for pair in self._screen.keymap.own.pairs(("conflict",)) if pair[0] != self._key("send")]
+        return (*pairs, (self._screen.keymap.key("back") or "esc", "back"))
 
     def press(self, key: str, character: str | None) -> bool:
         action = self._screen.keymap.own.find(key, ("conflict",))
         steps = action is not None and action.id in ("conflict.down", "conflict.up")
-        if action is None or (steps and not (self._conflicts and self.at == 0)):
+        # The form's key for sending opened this: pressed twice, it must not send a merge that nobody has looked at.
+        unseen = action is not None and action.id == "conflict.send" and not self._conflicts
+        if action is None or unseen or (steps and not (self._conflicts and self.at == 0)):
             return False
         self._screen.run_action_spec(action)
         return True
