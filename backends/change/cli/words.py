@@ -1,15 +1,18 @@
 """A typed or pasted text taken apart into commands and words as a shell does, each with its place in the text.
 
-Nothing is expanded: text that a shell would replace (``$NAME``, ``$(…)``), redirect or run beside docker is an error,
-since the line would mean something else here. Traces of copying are read as they were meant: prompts, output below a
-command, typographic quotes, non-breaking spaces.
+Nothing is ever executed. The current folder, the home folder and the user's name and IDs are written out; other text
+that a shell would replace (``$NAME``, ``$(…)``), redirect or run beside docker is an error, since the line would mean
+something else here. Traces of copying are read as they were meant: prompts, output below a command, comments in
+backticks, typographic quotes, non-breaking spaces.
 """
 
 from __future__ import annotations
 
+import os
+import pwd
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -52,6 +55,12 @@ _THEN = re.compile(rf"(?:&&|;)(?:\s|\\{_BREAK})*(?={_DOCKER})")
 _PLAIN = re.compile(r"[^\s'\"\\|&;<>()$`#]+")
 _QUOTED_PLAIN = re.compile(r"[^\"\\$`]+")
 _REPLACED = re.compile(r"\$(?:\w+|\{[^}]*\}?|\([^)]*\)?|[?!@*$#-])|`[^`]*`?")
+#: A comment in backticks, with which READMEs annotate a continued line. A shell replaces it by nothing.
+_COMMENT = re.compile(r"`[ \t]*#(?:[^`\\\r\n]|\\.)*`")
+_EXPANSION = re.compile(r"\$(\w+)|\$\{(\w+)\}|\$\(([^()\r\n]*)\)|`([^`\r\n]*)`")
+#: The home folder, and what stands before it where it begins a path inside a word.
+_TILDE = re.compile(r"~(?=[/:,\s]|$)")
+_BEFORE_PATH = re.compile(r"(?:-[vc]|--volume|--[a-z]+-?file|(?:.*[,=])?(?:source|src))=")
 #: ``NAME=VALUE``, also behind ``--flag=``: a space that does not break belongs to the value.
 _VALUED = re.compile(r"(?:--[\w-]+=)?[A-Za-z_][\w.-]*=[^=,\s][^,]*")
 _SPECIAL = re.compile(r"[^\S \t\r\n]+")
@@ -184,8 +193,12 @@ class _Splitter:
                 self._typographic(c)
             elif c in _OPERATORS:
                 self._operator()
+            elif expansion := self._expansion() or self._tilde():
+                value, end = expansion
+                if value:
+                    self._add(value)
+                self._at = end
             else:
-                self._refuse_expansion()
                 self._plain(c)
         self._end_command()
 
@@ -223,7 +236,7 @@ class _Splitter:
         run = _PLAIN.match(self._text, self._at)
         part = run[0] if run else c
         for i, letter in enumerate(part):
-            if i and part[i - 1] == "=" and letter in _TYPOGRAPHIC:
+            if i and part[i - 1] == "=" and (letter in _TYPOGRAPHIC or letter == "~"):
                 part = part[:i]
                 break
         self._add(part)
@@ -282,9 +295,8 @@ class _Splitter:
                 at += 2
                 continue
             self._at = at
-            self._refuse_expansion()
-            parts.append(text[at])
-            at += 1
+            value, at = self._expansion() or (text[at], at + 1)
+            parts.append(value)
         if at >= len(text):
             raise _open_quote(begin, len(text), quote)
         self._add(_with_breaks("".join(parts)))
@@ -309,12 +321,32 @@ class _Splitter:
         self._add(_with_breaks(text[begin + 1 : end]))
         self._at = end + 1
 
-    def _refuse_expansion(self) -> None:
-        """Raises ``BadCommand`` for text that a shell would replace here."""
-        match = _REPLACED.match(self._text, self._at)
-        if match is not None:
+    def _expansion(self) -> tuple[str, int] | None:
+        """Returns the value and the end of text that a shell would replace here, if there is such text. The value stays
+        in its word, blanks and all. Raises ``BadCommand`` where only a shell knows it."""
+        if comment := _COMMENT.match(self._text, self._at):
+            return "", comment.end()
+        if match := _EXPANSION.match(self._text, self._at):
+            variable, command = match[1] or match[2], " ".join((match[3] or match[4] or "").split())
+            if value := _VARIABLES.get(variable) if variable else _COMMANDS.get(command):
+                try:
+                    return value(), match.end()
+                except (OSError, KeyError):
+                    sentence = f"{match[0]} has no value: this folder or user does not exist any more."
+                    raise _refused(sentence, self._at, match.end(), "write the value that you mean") from None
+        if match := _REPLACED.match(self._text, self._at):
             instead = "write its value, or put it in single quotes to keep it"
             raise _refused(f"{match[0]} is not expanded here.", self._at, match.end(), instead)
+        return None
+
+    def _tilde(self) -> tuple[str, int] | None:
+        """Returns the home folder and the end of a ``~`` that begins a path on this machine."""
+        if not _TILDE.match(self._text, self._at):
+            return None
+        if self._parts is not None and not _BEFORE_PATH.fullmatch(self._text, self._start, self._at):
+            return None
+        home = folders.home()
+        return home, self._at + (2 if home.endswith("/") and self._text.startswith("~/", self._at) else 1)
 
     def _operator(self) -> None:
         """Reads a separator of two docker commands. Raises ``BadCommand`` for other operators."""
@@ -387,6 +419,37 @@ class _Splitter:
                 raise _refused("One command at a time: a second one begins here.", begin, len(text.rstrip()), instead)
             told = told or not line.startswith("#")
             self._at = end
+
+
+def _current_folder() -> str:
+    """The current folder by the name that the user's shell has for it, which may lead through links."""
+    named = os.environ.get("PWD", "")
+    with suppress(OSError):
+        if os.path.isabs(named) and os.path.samefile(named, "."):
+            return named
+    return os.getcwd()
+
+
+def _user() -> str:
+    return pwd.getpwuid(os.getuid()).pw_name
+
+
+#: ``pwd`` in small letters is PowerShell's.
+_VARIABLES: Mapping[str, Callable[[], str]] = {
+    **dict.fromkeys(("PWD", "pwd"), _current_folder),
+    "HOME": folders.home,
+    "USER": lambda: os.environ.get("USER") or _user(),
+    "UID": lambda: str(os.getuid()),
+    "GID": lambda: str(os.getgid()),
+}
+#: Commands whose output is known without running them.
+_COMMANDS: Mapping[str, Callable[[], str]] = {
+    **dict.fromkeys(("pwd", "pwd -L"), _current_folder),
+    "pwd -P": os.getcwd,
+    **dict.fromkeys(("whoami", "id -un"), _user),
+    "id -u": _VARIABLES["UID"],
+    "id -g": _VARIABLES["GID"],
+}
 
 
 def _refused(sentence: str, start: int, end: int, instead: str) -> BadCommand:

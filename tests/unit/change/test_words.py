@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import re
 import shutil
@@ -200,3 +201,72 @@ def test_words_that_a_shell_has_taken_apart_may_have_long_dashes_too() -> None:
     found = parse_words(["docker", "service", "create", "—name", "a", "–d", "nginx", "—x"])
     assert found == parse_line("docker service create --name a -d nginx '—x'")
     assert isinstance(found, ServiceCreate)
+
+
+@pytest.fixture
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The current folder, whose name a shell would split and expand."""
+    path = tmp_path / "my $HOME `app`"
+    path.mkdir()
+    monkeypatch.chdir(path)
+    monkeypatch.setenv("HOME", "/home/me")
+    monkeypatch.setenv("USER", "me")
+    return path
+
+
+def _texts_of(line: str) -> list[str]:
+    words = line_words(line)
+    assert isinstance(words, tuple), words
+    return [word.text for word in words]
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        *((f"{pwd}/data:/data", "{}/data:/data") for pwd in ("$PWD", "${PWD}", "$(pwd)", "`pwd`", "$( pwd -P )")),
+        *((f'"{pwd}"/data', "{}/data") for pwd in ("$PWD", "${PWD}", "$(pwd)", "`pwd`", "${pwd}")),
+        *((f"{home}/x:/x", "/home/me/x:/x") for home in ("~", "$HOME", '"${HOME}"')),
+        ("~:/x", "/home/me:/x"),
+        ("--volume=~/x:/x", "--volume=/home/me/x:/x"),
+        ("type=bind,src=~/x,dst=/x", "type=bind,src=/home/me/x,dst=/x"),
+        ("/home/$USER", "/home/me"),
+        ("$(id -u):`id -g`", f"{os.getuid()}:{os.getgid()}"),
+        ("'$PWD`#x`'", "$PWD`#x`"),
+        ("\\$PWD", "$PWD"),
+        ('"~/x"', "~/x"),
+        ("A=~/x", "A=~/x"),
+        ("/a:~/x", "/a:~/x"),
+        ("a`#b`c", "ac"),
+    ],
+)
+def test_folders_and_the_user_are_written_out(folder: Path, typed: str, meant: str) -> None:
+    assert _texts_of(f"docker {typed}") == ["docker", meant.format(folder)]
+
+
+def test_lines_of_readmes_mean_what_they_mean_in_a_shell(folder: Path) -> None:
+    for line, words in (
+        ("docker run -d -e COLOUR=blue `#optional` busybox:lab", ["-e", "COLOUR=blue"]),
+        ("docker run -d \\\n  `# don't (a | b) $X` \\\n  -e A=1 `#optional` \\\n  busybox:lab `#end`", ["-e", "A=1"]),
+        ("docker run -d -v $PWD/data:/data busybox:lab", ["-v", f"{folder}/data:/data"]),
+    ):
+        (command,) = separate_commands(line)  # type: ignore[misc]
+        assert _texts_of(command) == ["docker", "run", "-d", *words, "busybox:lab"]
+        assert parse_line(line) == parse_words(["run", "-d", *words, "busybox:lab"])
+
+
+@pytest.mark.parametrize(
+    "typed", ["$(touch x)", "`touch x`", "$(pwd; touch x)", "`#a\ntouch x`", "${PWD:-$(touch x)}", "$PWDX", "`#open"]
+)
+def test_nothing_is_executed(folder: Path, typed: str) -> None:
+    for line in (f"docker run {typed}", f'docker run "{typed}"'):
+        error = line_words(line)
+        assert isinstance(error, FlagError)
+        assert "is not expanded here" in error.sentence
+    assert not list(folder.iterdir())
+
+
+def test_a_removed_current_folder_is_an_error(folder: Path) -> None:
+    folder.rmdir()
+    error = line_words("docker run -v $PWD:/x busybox")
+    assert isinstance(error, FlagError)
+    assert error.sentence.startswith("$PWD has no value")

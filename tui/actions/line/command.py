@@ -127,10 +127,11 @@ def in_full(text: str, keymap: Keymap) -> str:
 
 def _split(line: str) -> list[str]:
     """The words of a line; raises ``ValueError`` where a quote is not closed."""
-    if "docker" in line and not (line.isascii() and " #" not in line):
+    from_shell = not line.isascii() or any(sign in line for sign in (" #", "`", "$"))
+    if from_shell and ("docker" in line or line.startswith("cp ")):
         from backends.change.cli.words import line_words
 
-        # Copied from a web page: its dashes, quotes and spaces are not those of a keyboard.
+        # Copied from a web page: its dashes, quotes and spaces are not those of a keyboard, or it has $PWD.
         found = line_words(line)
         if isinstance(found, tuple):
             return [word.text for word in found]
