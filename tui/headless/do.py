@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 from dataclasses import replace
@@ -11,10 +12,11 @@ from backends import folders
 from backends.api import Json
 from backends.change.diagnostic import said
 from backends.change.plan import Plan, Verdict
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.batch import Batch
 from backends.change.run.journal import Ending, Journal
 from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
+from backends.change.run.together import AllOrNone
 from backends.change.run.watch import Goal, wanted
 from backends.change.verbs import verb_of
 from tui.cli import UsageError
@@ -33,6 +35,14 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
     """Runs ``do``; the exit code. Raises ``UsageError`` and ``BackendError``."""
     if print_usage(given):
         return 0
+    prepared = await prepare(connection, given, journal_of(connection, given))
+    if prepared is None:
+        return WRONG
+    return await confirm_and_send(Batch((prepared,), prepared[1]), given, connection.production)
+
+
+def journal_of(connection: ConnectedCluster, given: Arguments) -> Journal:
+    """The user's journal; the demo's is in memory."""
 
     async def without_journal(error: OSError) -> bool:
         """Decides whether to send a change that the journal will miss."""
@@ -42,11 +52,12 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
         return _is_terminal() and _ask(f"{error} Send it without a journal entry? [y/N] ") in ("y", "yes")
 
     path = None if connection.demo else Path(folders.state(), "journal.jsonl")
-    prepared = await prepare(connection, given, Journal(path, without_journal))
-    return WRONG if prepared is None else await _do(*prepared, given, connection.production)
+    return Journal(path, without_journal)
 
 
-async def _do(changer: Changer, prepared: Prepared, given: Arguments, production: bool) -> int:
+async def confirm_and_send(batch: Batch, given: Arguments, production: bool) -> int:
+    """Makes one change, or all parts of an ``AllOrNone``; the exit code."""
+    changer, prepared = batch.parts[0][0], batch.whole
     plan = prepared.plan
     if prepared.changes:
         changer.refuse()
@@ -59,7 +70,7 @@ async def _do(changer: Changer, prepared: Prepared, given: Arguments, production
             agreed = _agreed(plan, given, production)
         finally:
             if not agreed:
-                _note_cancelled(changer, prepared)
+                _note_cancelled(batch)
         if not agreed:
             plain.say("cancelled; nothing was sent")
             return WRONG
@@ -68,13 +79,20 @@ async def _do(changer: Changer, prepared: Prepared, given: Arguments, production
 
     def progress(text: str) -> None:
         if not given.json:
-            plain.note(text)
+            with contextlib.suppress(OSError):  # the terminal may be gone, and the change has to go on
+                plain.note(text)
+
+    watched: list[Goal] = []
 
     def taken(_: Outcome, goals: tuple[Goal, ...]) -> None:
-        changer.cluster.watch(wanted(goals))
+        watched.extend(goals)
+        changer.cluster.watch(wanted(watched))
 
     try:
-        end = await changer.apply(prepared, progress, override=plan.fatal, taken=taken)
+        if isinstance(batch, AllOrNone):
+            end = await batch.make(progress, taken)
+        else:
+            end = await changer.apply(prepared, progress, override=plan.fatal, taken=taken)
     except OSError as error:
         plain.say(f"{error} Nothing was sent; --without-journal sends it anyway.")
         return FAILED
@@ -132,10 +150,10 @@ def _ask(question: str, *, exactly: bool = False) -> str:
     return answer if exactly else answer.lower()
 
 
-def _note_cancelled(changer: Changer, prepared: Prepared) -> None:
+def _note_cancelled(batch: Batch) -> None:
     """Records in the journal that it was not confirmed; an error here is only shown."""
     try:
-        changer.note(prepared, Ending.CANCELLED)
+        batch.note(Ending.CANCELLED)
     except OSError as error:
         plain.say(str(error))
 

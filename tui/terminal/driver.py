@@ -83,6 +83,7 @@ class LendingDriver(LinuxDriver):
     _lent = False
     _lending = False
     """Whether the terminal is just being given away."""
+    _finishing: asyncio.Task[None] | None = None
 
     def __init__(
         self, app: App[object], *, debug: bool = False, mouse: bool = True, size: tuple[int, int] | None = None
@@ -198,4 +199,13 @@ class LendingDriver(LinuxDriver):
             self._loop.call_soon_threadsafe(self._end, 128 + signal.SIGHUP)
 
     def _end(self, code: int) -> None:
-        self._app.exit(return_code=code)
+        """Ends the app once no change of several steps is half done."""
+        from backends.change.run.shutdown import finish_changes, unfinished_titles
+
+        if self._finishing is not None:
+            return  # a hang-up comes from the kernel, the shell and the dead terminal
+        if not unfinished_titles():
+            self._app.exit(return_code=code)
+            return
+        self._finishing = self._loop.create_task(finish_changes())
+        self._finishing.add_done_callback(lambda _: self._app.exit(return_code=code))

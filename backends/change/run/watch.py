@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import AsyncGenerator, Sequence
 from dataclasses import replace
+from typing import Any
 
 from backends.api import Cluster, Interest
 from backends.change.node.watch import NodeWatch, judge_node
@@ -159,12 +159,13 @@ async def watch_all(
     clock: Clock | None = None,
     limit: float | None = None,
     patient: bool = False,
+    until: asyncio.Event | None = None,
 ) -> AsyncGenerator[tuple[Convergence, ...], None]:
     """Standings of all targets as they change, the last ones final: each ended, or still working when ``limit``
-    seconds have passed. Leaving the iterator leaves the change running. The caller says with ``Cluster.watch`` what
-    it needs (``wanted``)."""
+    seconds have passed, or ``until`` is set. Leaving the iterator leaves the change running. The caller says with
+    ``Cluster.watch`` what it needs (``wanted``)."""
     clock = clock or SystemClock()
-    heard = asyncio.Event()
+    heard, until = asyncio.Event(), until or asyncio.Event()
 
     def listen(_: Changes) -> None:
         heard.set()
@@ -180,10 +181,10 @@ async def watch_all(
                 yield standings
                 last = standings
             left = None if limit is None else limit - watchers[0].elapsed
-            if all(one.progress.ended for one in standings) or (left is not None and left <= 0):
+            if all(one.progress.ended for one in standings) or (left is not None and left <= 0) or until.is_set():
                 return
             waits = [one.wait for one in standings if not one.progress.ended]
-            await _pause(heard, clock, min((w for w in waits if w is not None), default=None), left)
+            await _pause((heard, until), clock, min((w for w in waits if w is not None), default=None), left)
     finally:
         unsubscribe()
 
@@ -213,17 +214,14 @@ def wanted(targets: Sequence[Goal]) -> Interest:
     return Interest(frozenset(kinds | ({Kind.TASK} if drained else set())), services)
 
 
-async def _pause(heard: asyncio.Event, clock: Clock, wait: float | None, left: float | None) -> None:
+async def _pause(events: Sequence[asyncio.Event], clock: Clock, wait: float | None, left: float | None) -> None:
     """Waits for a change, or for the moment when what is there may be judged otherwise."""
     times = [seconds for seconds in (wait, left) if seconds is not None]
-    if not times:
-        await heard.wait()
-        return
-    tasks = [asyncio.ensure_future(heard.wait()), asyncio.ensure_future(clock.sleep(max(0.05, min(times))))]
+    tasks: list[asyncio.Future[Any]] = [asyncio.ensure_future(event.wait()) for event in events]
+    tasks += [asyncio.ensure_future(clock.sleep(max(0.05, min(times))))] if times else []
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
         for task in tasks:
             task.cancel()
-            with contextlib.suppress(asyncio.CancelledError):
-                await task
+        await asyncio.wait(tasks)

@@ -1,0 +1,57 @@
+"""What SIGHUP and SIGTERM wait for: the changes of several steps that this process is making. Quick to import."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass, field
+from pathlib import Path
+
+#: The folder of their records, beside the journal.
+FOLDER = "unfinished"
+#: Seconds after a signal for which steps still wait for their rollouts, and after which the process ends in any case.
+HURRY_AFTER, LIMIT = 30.0, 60.0
+
+
+@dataclass(eq=False, slots=True)
+class Running:
+    """A change of several steps that is being made."""
+
+    title: str
+    hurry: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set when the remaining steps are to be sent without waiting for rollouts."""
+    finished: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set when nothing is left to send."""
+    signalled: bool = False
+    """Nobody will see how it ends."""
+
+
+running: set[Running] = set()
+
+
+def has_records(state: Path) -> bool:
+    """Tells whether a state folder has the record of any change that has not ended."""
+    try:
+        return any(path.suffix == ".json" for path in (state / FOLDER).iterdir())
+    except OSError:
+        return False
+
+
+def unfinished_titles() -> list[str]:
+    """Titles of the changes that still have steps to send."""
+    return sorted(change.title for change in running if not change.finished.is_set())
+
+
+async def finish_changes() -> None:
+    """Returns when every running change is finished or undone, after ``LIMIT`` seconds at the latest."""
+    changes = tuple(running)
+    for change in changes:
+        change.signalled = True
+    for seconds in (HURRY_AFTER, LIMIT - HURRY_AFTER):
+        try:
+            async with asyncio.timeout(seconds):
+                for change in changes:
+                    await change.finished.wait()
+                return
+        except TimeoutError:
+            for change in changes:
+                change.hurry.set()
