@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import contextlib
 import io
+import re
 import secrets
 import tarfile
 import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-from backends.errors import BackendError, NotFound
+from backends.errors import BackendError, NotFound, Unsupported
 from backends.wire.container import HELPER
 
 if TYPE_CHECKING:
@@ -33,12 +34,15 @@ _LINKS = (
 CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
 
 
-def equal_command(command: str = "python3") -> str:
-    """Returns the docker command that a helper equals."""
+def equal_command(api_version: str = "") -> str:
+    """Returns the docker command that a helper equals, for the CLI that comes with an engine of that API version."""
+    # CLI 25 (API 1.44) brought the new spelling, and CLI 29 refuses the old one.
+    old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
+    flat = "bind-nonrecursive" if old else "bind-recursive=disabled"
     rights = " ".join(f"--cap-add {name}" for name in CAPABILITIES)
     return (
         f"docker run --rm -i --pull never --pid host --network host {rights} --security-opt apparmor=unconfined "
-        f"--mount type=bind,src=/,dst={_NODE},readonly,bind-nonrecursive -v /usr:{_NODE}/usr:ro {IMAGE} {command}"
+        f"--mount type=bind,src=/,dst={_NODE},readonly,{flat} -v /usr:{_NODE}/usr:ro {IMAGE} python3"
     )
 
 
@@ -55,6 +59,17 @@ def _image() -> bytes:
             link.type, link.linkname = tarfile.SYMTYPE, f"{_NODE}/{name}"
             tar.addfile(link)
     return file.getvalue()
+
+
+async def check_engine(engine: Engine, name: str) -> None:
+    """Raises ``Unsupported`` where a helper cannot work on the node ``name``, or another ``BackendError``."""
+    if (await engine.info()).rootless:
+        # The kernel refuses a user namespace both the non-recursive bind of / and the namespaces of process 1.
+        raise Unsupported(
+            f"{name}: its engine is rootless, so a helper container can neither mount / nor enter the node's network.",
+            hint="Log in there as root or allow sudo; the engine must use cgroups (v2 with systemd) for that. "
+            "A shell with tools works with tools_image in the configuration.",
+        )
 
 
 async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:

@@ -13,7 +13,7 @@ import pytest
 from tests.lab import lab as labs
 from tests.lab.engine_api import PATIENCE, wait_for
 from tests.lab.fixtures import require_lab
-from tests.lab.images import DISTROLESS
+from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 
@@ -69,6 +69,19 @@ def test_the_nodes_programs_run_in_the_network_of_a_container_without_any(lab: L
         assert out.count("tasks.bare") == 2
     # THEN nothing of it is left
     assert _left(lab) == ""
+
+
+def test_huge_files_of_a_container_are_cut(lab: Lab) -> None:
+    grow = "dd if=/dev/null of=/etc/hosts bs=1M seek=400; exec httpd -f"
+    lab.manager.docker("run", "-d", "--name=huge", "-m=16m", BOX, "sh", "-c", grow)
+    try:
+        size = ("exec", "huge", "stat", "-c%s", "/etc/hosts")
+        wait_for(lambda: int(lab.manager.docker(*size)) > 1 << 20, "the sparse file", PATIENCE)
+        command = _command(lab, "manager1", "huge", "--", "stat", "-c%s", "/etc/hosts")
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+        assert done.stdout == "dnet-tui: only the first 1024 KiB of /etc/hosts are used\n1048576\n"
+    finally:
+        lab.manager.docker("rm", "-f", "huge")
 
 
 def test_a_helper_ends_with_a_killed_dnet_tui(lab: Lab) -> None:
