@@ -173,6 +173,8 @@ class PathStat(Struct, frozen=True):
     """Path that a link leads to; empty for all else."""
     changed: str = ""
     """Time of its last change, as the engine writes it: another one tells that somebody changed it."""
+    is_special: bool = False
+    """True for a device, pipe or socket."""
 
 
 class Engine(Protocol):
@@ -258,8 +260,11 @@ class Engine(Protocol):
     async def read_files(self, container_id: str, path: str, take: Callable[[BinaryIO], _T]) -> _T:
         """Runs ``take`` on the tar stream of a file or folder, in a thread; what it leaves is not sent."""
 
-    async def write_files(self, container_id: str, folder: str, give: Callable[[BinaryIO], None]) -> None:
-        """Unpacks in a folder of a container what ``give`` writes as a tar stream, in a thread."""
+    async def write_files(
+        self, container_id: str, folder: str, give: Callable[[BinaryIO], None], *, over_folders: bool = False
+    ) -> None:
+        """Unpacks in a folder of a container what ``give`` writes as a tar stream, in a thread. Only with
+        ``over_folders`` may a file take the place of a folder."""
 
     async def aclose(self) -> None:
         """Ends all streams and the transport. Never hangs."""

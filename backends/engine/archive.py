@@ -12,6 +12,7 @@ import contextlib
 import io
 import json
 import socket
+import tarfile
 from collections.abc import Callable, Mapping
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import BinaryIO, TypeVar, cast
@@ -21,7 +22,7 @@ from backends.api import PathStat
 from backends.engine.answers import message_of, refusal
 from backends.engine.exec import Caller
 from backends.engine.paths import segment
-from backends.errors import BackendError, Disconnected, NotFound
+from backends.errors import Disconnected, NotFound
 
 _T = TypeVar("_T")
 #: Seconds without any byte after which a stream is lost; writing a large file to a slow disk takes a while.
@@ -29,6 +30,8 @@ _SILENCE = 120.0
 _BUFFER = 1024 * 1024
 #: Bits of Go's ``os.FileMode``.
 _GO_FOLDER, _GO_LINK = 1 << 31, 1 << 27
+#: Device, pipe, socket, character device, irregular.
+_GO_SPECIAL = 1 << 26 | 1 << 25 | 1 << 24 | 1 << 21 | 1 << 19
 
 
 class _Connection(HTTPConnection):
@@ -44,10 +47,15 @@ class _Connection(HTTPConnection):
         self.sock.settimeout(_SILENCE)
         self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER)
         self.sock.connect(self._engine.socket_path)
+        if self.cancelled:  # before there was a socket to shut down
+            raise ConnectionAbortedError
 
-    def ask(self, method: str, container_id: str, path: str, more: Mapping[str, str]) -> None:
+    def ask(
+        self, method: str, container_id: str, path: str, more: Mapping[str, str], over_folders: bool = False
+    ) -> None:
         """Sends the head of a request."""
-        front, query = self._engine.front, f"path={quote(path)}&noOverwriteDirNonDir=true"
+        front, query = self._engine.front, f"path={quote(path, errors='surrogateescape')}"
+        query += "" if over_folders else "&noOverwriteDirNonDir=true"
         self.putrequest(
             method,
             f"{front.prefix}/v{self._engine.api_version}/containers/{segment(container_id)}/archive?{query}",
@@ -102,6 +110,7 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
             is_folder=bool(mode & _GO_FOLDER),
             target=str(told.get("linkTarget") or "") if mode & _GO_LINK else "",
             changed=str(told.get("mtime") or ""),
+            is_special=bool(mode & _GO_SPECIAL),
         )
 
     try:
@@ -125,12 +134,15 @@ async def read(engine: Caller, container_id: str, path: str, take: Callable[[Bin
     return await _in_thread(engine, ask)
 
 
-async def write(engine: Caller, container_id: str, folder: str, give: Callable[[BinaryIO], None]) -> None:
-    """Unpacks in a folder of the container what ``give`` writes as a tar stream, in a thread."""
+async def write(
+    engine: Caller, container_id: str, folder: str, give: Callable[[BinaryIO], None], over_folders: bool
+) -> None:
+    """Unpacks in a folder of the container what ``give`` writes as a tar stream, in a thread. Only with
+    ``over_folders`` may a file take the place of a folder."""
 
     def ask(connection: _Connection) -> None:
         headers = {"Transfer-Encoding": "chunked", "Content-Type": "application/x-tar"}
-        connection.ask("PUT", container_id, folder, headers)
+        connection.ask("PUT", container_id, folder, headers, over_folders)
         try:
             give(cast(BinaryIO, _Chunks(connection.sock)))
             connection.sock.sendall(b"0\r\n\r\n")
@@ -149,6 +161,8 @@ async def _in_thread(engine: Caller, work: Callable[[_Connection], _T]) -> _T:
             return work(connection)
         except (HTTPException, ConnectionError, TimeoutError, ValueError) as error:
             raise Disconnected("The connection to the engine was lost.", original=str(error)) from error
+        except tarfile.TarError as error:
+            raise Disconnected("The engine's archive is incomplete.", original=str(error)) from error
         finally:
             connection.close()
 
@@ -157,6 +171,5 @@ async def _in_thread(engine: Caller, work: Callable[[_Connection], _T]) -> _T:
         return await asyncio.shield(thread)
     except asyncio.CancelledError:
         connection.stop()
-        with contextlib.suppress(BackendError, OSError):
-            await thread
+        await asyncio.gather(thread, return_exceptions=True)
         raise

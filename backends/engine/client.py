@@ -307,10 +307,12 @@ class SdkEngine:
 
         return await archive.read(self, container_id, path, take)
 
-    async def write_files(self, container_id: str, folder: str, give: Callable[[BinaryIO], None]) -> None:
+    async def write_files(
+        self, container_id: str, folder: str, give: Callable[[BinaryIO], None], *, over_folders: bool = False
+    ) -> None:
         from backends.engine import archive
 
-        await archive.write(self, container_id, folder, give)
+        await archive.write(self, container_id, folder, give, over_folders)
 
     async def aclose(self) -> None:
         self._closed = True

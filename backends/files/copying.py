@@ -1,162 +1,132 @@
-"""Copies between this machine and containers, as ``docker cp`` makes them, but whole or not at all.
-
-A copy has another name until it is complete. In a container that needs its ``rm`` and ``mv``; where there are none, or
-the connection is lost, an error names what may be left.
-"""
+"""Copies between this machine and containers. Paths mean what they mean to ``docker cp``, but a copy is staged until
+it is complete, and replaces nothing but files."""
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
+import os
 import posixpath
-import shlex
-from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import BinaryIO
 
 from backends.api import Cluster
-from backends.errors import ApiError, BackendError, Conflict, NotFound
-from backends.files.folder import run
-from backends.files.tree import Progress, packer, place_for, source_of, unpack
+from backends.errors import BackendError, NotFound
+from backends.files.access import ContainerFiles, is_below
+from backends.files.editing import read_file
+from backends.files.tree import FOLDER, SPECIAL, Item, Progress, place_for, scan, unpack
+from backends.files.writing import Confirm, check_writable, kind_at, local_failure, put, refuse_risk
 from backends.model import Container
-from backends.state.wording import listing
-
-#: Seconds that the rest of an ended copy may take to be removed.
-_TIDYING = 10.0
 
 
-async def copy_out(cluster: Cluster, container: Container, source: str, target: Path, progress: Progress) -> Path:
+def _means_contents(path: str) -> bool:
+    """``dir/.`` stands for what is in the folder."""
+    return posixpath.basename(path.rstrip("/")) == "."
+
+
+def _means_folder(path: str) -> bool:
+    """``link/`` and ``link/.`` stand for the folder that the link points to."""
+    return path.endswith("/") or _means_contents(path)
+
+
+def absolute(path: str) -> str:
+    """Makes a local path absolute, and keeps an ending that has a meaning."""
+    ending = "/." if _means_contents(path) else "/" if _means_folder(path) else ""
+    return os.path.abspath(path).rstrip("/") + ending or "/"
+
+
+async def copy_out(
+    cluster: Cluster, container: Container, source: str, target: str, progress: Progress, *, follow_link: bool = False
+) -> Path:
     """Copies a file or folder to this machine; into ``target`` where that is a folder. Returns its place. Raises
     ``BackendError``."""
-    engine = await cluster.engine_at(container.node_id)
-    found = await engine.path_stat(container.id, source)
-    if found is None:
+    files = await ContainerFiles.open(cluster, container)
+    path, entry = await files.find(source, follow=follow_link or _means_folder(source))
+    if entry is None:
         raise NotFound(f"There is no {source} in the container.", status=404)
-    target = place_for(posixpath.basename(source.rstrip("/")), target, is_folder=found.is_folder)
-    progress.total = 0 if found.is_folder else found.size
-    with _local_errors():
-        await engine.read_files(container.id, source, lambda stream: unpack(stream, target, progress))
-    return target
+    if _means_folder(source) and not entry.is_folder:
+        raise NotFound(f"{source} is not a folder in the container.", status=404)
+    if entry.is_special:
+        raise BackendError(f"{source} is {SPECIAL}, which is not copied.")
+    progress.total = 0 if entry.is_folder else entry.size
+    name, contents = posixpath.basename(posixpath.normpath(source)), _means_contents(source)
+    try:
+        place = place_for(name, target, is_folder=entry.is_folder, contents=contents)
+        merge = contents and place.is_dir()
+        await files.read(path, lambda stream: unpack(stream, place, progress, merge=merge))
+    except asyncio.CancelledError:
+        if not progress.complete:
+            raise
+    except OSError as error:
+        raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
+    if not files.is_hidden(path):
+        hidden = (point for point in files.mounts if files.is_hidden(point) and is_below(point, path))
+        progress.left_out += [f"{point} is kept in memory, and is copied only by its own path" for point in hidden]
+    return place
 
 
-async def copy_in(cluster: Cluster, container: Container, source: Path, target: str, progress: Progress) -> str:
+async def copy_in(
+    cluster: Cluster,
+    container: Container,
+    source: str,
+    target: str,
+    progress: Progress,
+    confirm: Confirm = refuse_risk,
+    *,
+    follow_link: bool = False,
+    archive: bool = False,
+) -> str:
     """Copies a file or folder into a container; into ``target`` where that is a folder. Returns its place. Raises
     ``BackendError``."""
-    with _local_errors():
-        copied = await asyncio.to_thread(source_of, source)
-    progress.total = copied.size
-    engine = await cluster.engine_at(container.node_id)
-    found = await engine.path_stat(container.id, target)
-    if found is not None and found.target:
-        target, found = found.target, await engine.path_stat(container.id, found.target)
-    if found is not None and found.is_folder:
-        target = posixpath.join(target, copied.name)
-        found = await engine.path_stat(container.id, target)
-    elif target.endswith("/"):
-        raise NotFound(f"There is no folder {target} in the container.", status=404)
-    if found is not None and (found.is_folder or copied.is_folder):
-        raise Conflict(f"{target} is there already, and folders are not merged.", status=409, hint="Give another name.")
-    await put(cluster, container, target, packer(source, progress))
-    return target
-
-
-async def put(cluster: Cluster, container: Container, path: str, give: Callable[[BinaryIO, str], None]) -> None:
-    """Puts what ``give`` packs under a name at a path in the container. Raises ``BackendError``."""
-    engine = await cluster.engine_at(container.node_id)
-    # The engine takes a/../b for b, as with docker cp; a program in the container would need a to be there.
-    path = posixpath.normpath(path)
-    folder, name = posixpath.split(path)
-    part = f".{name[:200]}.dnet-part"
-    staged = await _tool(cluster, container, "rm", "-rf", posixpath.join(folder, part)) == ""
     try:
-        with _local_errors(), _engine_errors(container, folder):
-            await engine.write_files(container.id, folder, lambda out: give(out, part if staged else name))
-    except BaseException as error:
-        left = posixpath.join(folder, part) if staged else path
-        if staged:
-            with contextlib.suppress(TimeoutError, asyncio.CancelledError):
-                async with asyncio.timeout(_TIDYING):
-                    if await asyncio.shield(_tool(cluster, container, "rm", "-rf", left)) == "":
-                        left = ""
-        if left and not isinstance(error, ApiError):
-            again = " The next copy there removes it." if staged else ""
-            part_left = f"A part of it may be left in the container: {left}.{again}"
-            if isinstance(error, asyncio.CancelledError):
-                raise asyncio.CancelledError(part_left) from error
-            if isinstance(error, BackendError):
-                raise type(error)(f"{error} {part_left}") from error
-        raise
-    if staged:
-        await _rename(cluster, container, posixpath.join(folder, part), path)
-
-
-async def _rename(cluster: Cluster, container: Container, part: str, path: str) -> None:
-    """Gives a complete copy its name. A file that is mounted by itself can only be written over."""
-    said = await _tool(cluster, container, "mv", "-f", part, path)
-    if said and "busy" in said.lower():
-        said = await _tool(cluster, container, "cp", part, path)
-    if said:
-        await _tool(cluster, container, "rm", "-rf", part)
-        if "no such file" in said.lower():  # the engine has written it, below what is mounted there
-            command = shlex.join(("dnet-tui", "exec", "-i", container.name or container.id[:12], "--", "tee", path))
-            raise BackendError(
-                f"{posixpath.dirname(path)} is kept in memory (tmpfs), which the engine does not write to.",
-                hint=f"A command in it does: {command} < FILE",
-                original=said,
-            )
-        raise BackendError(f"{path} was not written: {said}.", original=said)
-
-
-async def _tool(cluster: Cluster, container: Container, *command: str) -> str:
-    """Runs a program of the image; returns what went wrong, empty where nothing did."""
-    if container.state != "running":
-        return "it does not run"
-    try:
-        code, _, said = await run(cluster, container, *command)
-    except BackendError as error:
-        return str(error)
-    return "" if code == 0 else said or f"exit {code}"
-
-
-@contextlib.contextmanager
-def _local_errors() -> Iterator[None]:
-    try:
-        yield
+        name, items = await asyncio.to_thread(_scan_source, source, follow_link, progress)
     except OSError as error:
-        where = f"{error.filename}: " if error.filename else ""
-        raise BackendError(f"Nothing was copied: {where}{error.strerror or error}.", original=str(error)) from error
+        raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
+    if not items or items[0].kind == SPECIAL:
+        raise BackendError(f"{source} is {SPECIAL}, which is not copied.")
+    is_folder = items[0].kind == FOLDER
+    if _means_folder(source) and not is_folder:
+        raise NotFound(f"{source} is not a folder on this machine.", status=404)
+    progress.total = sum(item.header.size for item in items)
+
+    files = await ContainerFiles.open(cluster, container, writing=True)
+    path = await files.resolve(target)
+    if files.is_hidden(path):
+        check_writable(files, posixpath.join(path, name) if path in files.mounts or _means_folder(target) else path)
+    into = kind_at(await files.stat(path)) == FOLDER
+    merge = into and (_means_contents(source) or not name)
+    if into and not merge:
+        path = posixpath.join(path, name)
+    elif not into and not is_folder and _means_folder(target):
+        raise NotFound(f"There is no folder {target} in the container.", status=404)
+    if not archive or files.user:
+        uid, gid = await _ids_of(files, files.user) if archive else (0, 0)
+        for item in items:
+            item.header.uid, item.header.gid = uid, gid
+    await put(files, path, items, progress, confirm, merge=merge)
+    return path
 
 
-@contextlib.contextmanager
-def _engine_errors(container: Container, folder: str) -> Iterator[None]:
-    """Says which way works where a place cannot be written to."""
-    try:
-        yield
-    except ApiError as error:
-        text = error.original.lower()
-        if "read-only" in text or "read only" in text:
-            open_to = [
-                mount.destination for mount in container.mounts if not mount.read_only and mount.type == "volume"
-            ]
-            raise ApiError(
-                f"{folder} is read-only in this container.",
-                status=error.status,
-                hint=f"Its volumes take files: {listing(open_to)}."
-                if open_to
-                else "It has no volume that takes files.",
-                original=error.original,
-            ) from error
-        if "no space left" in text:
-            raise ApiError(
-                f"The disk below {folder} is full: nothing was copied.", status=error.status, original=error.original
-            ) from error
-        if "busy" in text:
-            raise ApiError(
-                "This file is mounted by itself, and the image has no cp to write over it.",
-                status=error.status,
-                hint="A config, or the file on the node, changes it.",
-                original=error.original,
-            ) from error
-        if isinstance(error, NotFound) and "no such container" not in text:
-            raise NotFound(f"There is no folder {folder} in the container.", status=404) from error
-        raise
+def _scan_source(source: str, follow_link: bool, progress: Progress) -> tuple[str, list[Item]]:
+    """Returns the name that a copy gets in a folder, and its entries."""
+    path = os.path.abspath(source)
+    real = os.path.realpath(path, strict=True) if follow_link or _means_folder(source) else path
+    return os.path.basename(path), scan(real, progress)
+
+
+async def _ids_of(files: ContainerFiles, spec: str) -> tuple[int, int]:
+    """Looks up ``USER[:GROUP]`` in the container."""
+
+    async def ids(database: str, name: str) -> list[int]:
+        try:
+            text = (await read_file(files, database)).data.decode("utf-8", "replace")
+        except NotFound:
+            text = ""
+        for row in (line.split(":") for line in text.splitlines()):
+            if len(row) > 3 and name in (row[0], row[2]) and row[2].isdecimal():
+                return [int(row[2]), int(row[3]) if row[3].isdecimal() else 0]
+        if name.isdecimal():
+            return [int(name), 0]
+        raise BackendError(f"The container runs as {spec}, but its {database} has no {name}.", hint="Copy without -a.")
+
+    user, _, group = spec.partition(":")
+    uid, gid = await ids("/etc/passwd", user or "0")
+    return uid, (await ids("/etc/group", group))[0] if group else gid

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import io
 import tarfile
 import time
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import BinaryIO
 
 from backends.api import Cluster
 from backends.errors import BackendError, Conflict, NotFound
-from backends.files.copying import put
+from backends.files.access import ContainerFiles
 from backends.files.folder import Entry, entry_of
+from backends.files.tree import Item, Progress
+from backends.files.writing import Confirm, Overwrite, check_writable, put, refuse_risk
 from backends.model import Container
 
 #: Bytes of the largest file that is edited.
@@ -48,10 +48,20 @@ class ChangedMeanwhile(Conflict):
 
 async def read_content(cluster: Cluster, container: Container, path: str, most: int = LARGEST) -> Content:
     """Reads a file, at most so many bytes of it. Raises ``BackendError``."""
-    engine = await cluster.engine_at(container.node_id)
-    found = await engine.path_stat(container.id, path)
-    if found is not None and found.target:
-        path, found = found.target, await engine.path_stat(container.id, found.target)
+    return await read_file(await ContainerFiles.open(cluster, container), path, most)
+
+
+async def read_for_editing(cluster: Cluster, container: Container, path: str) -> Content:
+    """Reads a file, unless it is clear already that it cannot be written back. Raises ``BackendError``."""
+    files = await ContainerFiles.open(cluster, container, writing=True)
+    content = await read_file(files, path)
+    check_writable(files, content.path)
+    return content
+
+
+async def read_file(files: ContainerFiles, path: str, most: int = LARGEST) -> Content:
+    """Like ``read_content``, within another operation."""
+    path, found = await files.find(path)
     if found is None or found.is_folder:
         raise NotFound(f"There is no file {path} in the container.", status=404)
 
@@ -63,27 +73,28 @@ async def read_content(cluster: Cluster, container: Container, path: str, most: 
                 raise BackendError(f"{path} is no file: it has no contents to show.")
             return Content(path, entry_of(member, member.name), source.read(most))
 
-    return await engine.read_files(container.id, path, take)
+    return await files.read(path, take)
 
 
 async def write_content(
-    cluster: Cluster, container: Container, old: Content, data: bytes, *, over: bool = False
-) -> None:
-    """Writes a file that was read before, with its owner and mode. Raises ``ChangedMeanwhile``, unless what somebody
-    else wrote is to be replaced (``over``), and ``BackendError``."""
-    if not over:
-        now = await read_content(cluster, container, old.path)
+    cluster: Cluster, container: Container, old: Content, data: bytes, confirm: Confirm = refuse_risk
+) -> str:
+    """Writes a file that was read before, with its owner and mode; returns a warning, if there is one. Raises
+    ``ChangedMeanwhile`` where it is no longer ``old``, and ``BackendError``."""
+    files = await ContainerFiles.open(cluster, container, writing=True)
+
+    async def check_unchanged() -> None:
+        now = await read_file(files, old.path)
         if now.data != old.data:
             raise ChangedMeanwhile(now)
-    await put(cluster, container, old.path, _packer(old.entry, data))
 
+    async def confirm_unchanged(overwrite: Overwrite) -> None:
+        await confirm(overwrite)
+        await check_unchanged()  # a question may have been open for long
 
-def _packer(entry: Entry, data: bytes) -> Callable[[BinaryIO, str], None]:
-    def write(out: BinaryIO, name: str) -> None:
-        with tarfile.open(fileobj=out, mode="w|", format=tarfile.PAX_FORMAT) as tar:
-            member = tarfile.TarInfo(name)
-            member.size, member.mode, member.uid, member.gid = len(data), entry.mode & 0o7777, entry.uid, entry.gid
-            member.mtime = time.time()
-            tar.addfile(member, io.BytesIO(data))
-
-    return write
+    await check_unchanged()
+    header, progress = tarfile.TarInfo(), Progress()
+    header.mode, header.uid, header.gid = old.entry.mode & 0o7777, old.entry.uid, old.entry.gid
+    header.mtime = time.time()
+    await put(files, old.path, [Item("", header, data)], progress, confirm_unchanged)
+    return progress.warning

@@ -11,9 +11,9 @@ import time
 from dataclasses import dataclass, replace
 from typing import BinaryIO
 
-from backends.api import Cluster, ExecRequest
-from backends.engine.exec import HijackedExec
+from backends.api import Cluster
 from backends.errors import BackendError, NotFound
+from backends.files.access import ContainerFiles
 from backends.model import Container
 
 #: Six numbers and names, then the path, which may have any character.
@@ -58,38 +58,25 @@ class Folder:
     partial: bool = False
 
 
-async def run(cluster: Cluster, container: Container, *command: str) -> tuple[int, bytes, str]:
-    """Runs a program in a container as root; returns its exit code, output, and errors. Raises ``BackendError``."""
-    request = ExecRequest(command, tty=False, stdin=False, user="0")
-    session = await cluster.exec(container.key, request)
-    outputs = {"stdout": bytearray(), "stderr": bytearray()}
-    try:
-        assert isinstance(session, HijackedExec)
-        while (part := await session.read_stream())[1]:
-            outputs[part[0]] += part[1]
-        return await session.wait(), bytes(outputs["stdout"]), outputs["stderr"].decode("utf-8", "replace").strip()
-    finally:
-        await session.close()
-
-
 async def list_folder(cluster: Cluster, container: Container, path: str) -> Folder:
     """Lists a folder. Raises ``NotFound`` where there is none, and other errors of the engine."""
-    engine = await cluster.engine_at(container.node_id)
-    found = await engine.path_stat(container.id, path)
-    if found is not None and found.target:
-        path = found.target
-        found = await engine.path_stat(container.id, path)
+    files = await ContainerFiles.open(cluster, container)
+    path, found = await files.find(path)
     if found is None or not found.is_folder:
         what = "There is no folder" if found is None else "There is a file, and no folder,"
         raise NotFound(f"{what} {path} in the container.", status=404)
-    if container.state == "running":
-        with contextlib.suppress(BackendError):
-            base = f"{path.rstrip('/')}/./"
-            own = ("find", base, "-mindepth", "1", "-maxdepth", "1", "-exec", "stat", "-c", _FORMAT, "{}", "+")
-            code, output, _ = await run(cluster, container, *own)
-            if code < 126 and (code == 0 or output):
-                return Folder(path, await asyncio.to_thread(read_rows, output.decode("utf-8", "surrogateescape"), base))
-    return await engine.read_files(container.id, path, lambda stream: read_headers(stream, path))
+    return await entries_in(files, path)
+
+
+async def entries_in(files: ContainerFiles, path: str) -> Folder:
+    """Lists the folder at a resolved path. Raises ``BackendError``."""
+    with contextlib.suppress(BackendError):
+        base = f"{path.rstrip('/')}/./"
+        own = ("find", base, "-mindepth", "1", "-maxdepth", "1", "-exec", "stat", "-c", _FORMAT, "{}", "+")
+        code, output, _ = await files.run(*own)
+        if code < 126 and (code == 0 or output):
+            return Folder(path, await asyncio.to_thread(read_rows, output.decode("utf-8", "surrogateescape"), base))
+    return await files.read(path, lambda stream: read_headers(stream, path))
 
 
 def read_rows(text: str, base: str) -> tuple[Entry, ...]:

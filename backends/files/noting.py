@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import shlex
 from collections.abc import Coroutine
 from typing import TypeVar
@@ -12,18 +11,20 @@ from uuid import uuid4
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Ending, JournalEntry, whereabouts
 from backends.errors import BackendError
+from backends.files.copying import absolute
+from backends.files.writing import Declined
 from backends.model import Container
 
 _T = TypeVar("_T")
 
 
-def copy_line(changer: Changer, container: Container, source: str, target: str) -> str:
+def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
     """Writes the docker command that copies a file into a container, with its node where that is another one. What was
     edited has no file here: its ``source`` is ``-``."""
     snapshot = changer.cluster.snapshot
     node = snapshot.nodes.get(container.node_id)
-    local = source if source == "-" else os.path.abspath(source)
-    words = ["docker", "cp", local, f"{container.name or container.id[:12]}:{target}"]
+    local = source if source == "-" else absolute(source)
+    words = ["docker", "cp", *flags, local, f"{container.name or container.id[:12]}:{target}"]
     if node is not None and node.id != snapshot.node_id:
         words[1:1] = ["-H", f"ssh://{node.name}"]
     return shlex.join(words)
@@ -55,8 +56,8 @@ async def noted(changer: Changer, container: Container, line: str, work: Corouti
         result = await work
         ending = Ending.DONE
         return result
-    except asyncio.CancelledError:
-        ending = Ending.CANCELLED
+    except (asyncio.CancelledError, Declined) as error:
+        ending, said = Ending.CANCELLED, str(error)
         raise
     except BackendError as error:
         ending, said = Ending.REFUSED, str(error)

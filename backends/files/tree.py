@@ -1,22 +1,29 @@
-"""Files of this machine as tar streams: packed for a container, and unpacked from one, which nothing in a stream can
-lead out of the chosen folder."""
+"""Files of this machine as tar streams: packed for a container, and unpacked from one. No stream, however it is built,
+writes outside the target."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import shutil
+import stat
 import tarfile
 import tempfile
-from collections.abc import Callable
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from io import BytesIO
 from pathlib import Path
-from typing import BinaryIO, cast
+from typing import BinaryIO, Self, cast
 
 from backends.errors import BackendError, Conflict, NotFound
 
 #: Bytes that are copied at once.
 BLOCK = 1024 * 1024
+#: End of the name of a folder in which a copy is staged.
+PART = ".dnet-part"
+#: Limits of nested folders in an archive, and of links that lead to links.
+_MAX_DEPTH, _MAX_LINKS = 200, 40
+FILE, FOLDER, LINK, SPECIAL = "a file", "a folder", "a link", "a device, pipe or socket"
 
 
 @dataclass(slots=True)
@@ -28,9 +35,13 @@ class Progress:
     """0 where it is not known."""
     left_out: list[str] = field(default_factory=list)
     """What a copy lacks, each with the reason."""
+    warning: str = ""
+    """What went wrong although the copy is complete."""
+    complete: bool = False
+    """True once it is in place on this machine: a cancel comes too late then."""
 
 
-class _Counting:
+class Counting:
     """Source whose bytes count."""
 
     def __init__(self, source: BinaryIO, progress: Progress) -> None:
@@ -42,118 +53,249 @@ class _Counting:
         return data
 
 
+def kind_of(mode: int) -> str:
+    """Returns the kind of an ``st_mode``."""
+    return {stat.S_IFREG: FILE, stat.S_IFDIR: FOLDER, stat.S_IFLNK: LINK}.get(stat.S_IFMT(mode), SPECIAL)
+
+
+def not_replaced(path: object, old: str, new: str) -> Conflict:
+    """The error for what stands in the way of a copy: only a file is ever replaced, and only by a file."""
+    hint = "Give another name, or remove it first."
+    if old == new == FOLDER:
+        hint = "SOURCE/. as the source copies its contents into that folder."
+    elif (old, new) == (FILE, LINK):
+        hint = "-L copies what the link points to."
+    return Conflict(f"{path} is there already: {old}, which is not replaced by {new}.", status=409, hint=hint)
+
+
+# Packing
+
+
 @dataclass(frozen=True, slots=True)
-class Source:
-    """File or folder of this machine."""
+class Item:
+    """One entry of what is copied into a container."""
 
     name: str
-    is_folder: bool
-    size: int
+    """Path below the copied folder; empty for the copied file or folder itself."""
+    header: tarfile.TarInfo
+    """Type, mode, owner and time. A hard link has the ``name`` of another item as its ``linkname``."""
+    content: str | bytes = b""
+    """Path of the local file, or the data itself."""
+
+    @property
+    def kind(self) -> str:
+        header = self.header
+        return (
+            FILE
+            if header.isreg() or header.islnk()
+            else FOLDER
+            if header.isdir()
+            else LINK
+            if header.issym()
+            else SPECIAL
+        )
+
+    def open(self) -> BinaryIO:
+        """Opens the data of a file."""
+        return BytesIO(self.content) if isinstance(self.content, bytes) else open(self.content, "rb")
 
 
-def source_of(path: Path) -> Source:
-    """Looks at what is to be copied. Raises ``OSError`` where there is nothing."""
-    if not path.is_dir() or path.is_symlink():
-        return Source(path.absolute().name, False, path.lstat().st_size)
-    size = 0
-    for folder, _, names in os.walk(path):
-        for name in names:
-            with contextlib.suppress(OSError):
-                size += os.lstat(os.path.join(folder, name)).st_size
-    return Source(path.resolve().name, True, size)
+def scan(source: str, progress: Progress) -> list[Item]:
+    """Lists a file or folder, parents first; links are not followed. Raises ``OSError``."""
+    items: list[Item] = []
+    pending = [("", source)]
+    with tarfile.open(fileobj=BytesIO(), mode="w") as tar:
+        while pending:
+            name, path = pending.pop()
+            if stat.S_ISSOCK(os.lstat(path).st_mode):
+                progress.left_out.append(f"{path} is a socket")
+                continue
+            header = tar.gettarinfo(path, name or ".")
+            header.uname = header.gname = ""
+            items.append(Item(name, header, path))
+            if header.isdir():
+                children = sorted(os.listdir(path), reverse=True)
+                pending += [(f"{name}/{child}".lstrip("/"), os.path.join(path, child)) for child in children]
+    return items
 
 
-def place_for(name: str, target: Path, *, is_folder: bool) -> Path:
-    """Finds the place of a copy: in ``target`` where that is a folder. Raises ``Conflict`` and ``NotFound``."""
-    if target.is_dir():
-        target = target / (name or "root")
-    if target.is_dir() or (is_folder and target.exists()):
-        raise Conflict(f"{target} is there already.", status=409, hint="Give another name, or remove it first.")
-    if not target.parent.is_dir():
-        raise NotFound(f"There is no folder {target.parent} on this machine.", status=404)
-    return target
+def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], progress: Progress) -> None:
+    """Writes headers as a tar stream, those of files with the data of their item."""
+    with tarfile.open(fileobj=out, mode="w|", bufsize=BLOCK, format=tarfile.PAX_FORMAT, encoding="utf-8") as tar:
+        tar.copybufsize = BLOCK  # type: ignore[attr-defined]
+        for header, item in entries:
+            if item is None or not header.isreg():
+                tar.addfile(header)
+                continue
+            with item.open() as file:
+                header.size = file.seek(0, os.SEEK_END)  # it may have changed while a question was open
+                file.seek(0)
+                tar.addfile(header, cast(BinaryIO, Counting(file, progress)))
 
 
-def packer(source: Path, progress: Progress) -> Callable[[BinaryIO, str], None]:
-    """Makes the writer of a file or folder as a tar stream, under any name. As with ``docker cp`` all belongs to root
-    there, and modes are kept."""
-
-    def write(out: BinaryIO, name: str) -> None:
-        with tarfile.open(fileobj=out, mode="w|", bufsize=BLOCK, format=tarfile.PAX_FORMAT) as tar:
-            tar.copybufsize = BLOCK  # type: ignore[attr-defined]
-            for path in (source, *(sorted(source.rglob("*")) if source.is_dir() and not source.is_symlink() else ())):
-                inside = path.relative_to(source).as_posix()
-                if path.is_socket():
-                    progress.left_out.append(f"{path} is a socket")
-                    continue
-                member = tar.gettarinfo(str(path), name if inside == "." else f"{name}/{inside}")
-                member.uid = member.gid = 0
-                member.uname = member.gname = ""
-                if not member.isreg():
-                    tar.addfile(member)
-                    continue
-                with path.open("rb") as file:
-                    tar.addfile(member, cast(BinaryIO, _Counting(file, progress)))
-            tar.members.clear()  # type: ignore[attr-defined]
-
-    return write
+# Unpacking
 
 
-def unpack(stream: BinaryIO, target: Path, progress: Progress) -> None:
-    """Unpacks a tar stream of one file or folder as ``target``, which appears when it is whole. Raises
-    ``BackendError``."""
-    with tempfile.TemporaryDirectory(prefix=f".{target.name[:100]}.", dir=target.parent) as made:
-        part = Path(made, "part")
-        with tarfile.open(fileobj=stream, mode="r|", bufsize=BLOCK) as tar:
-            _unpack(tar, part, progress)
+def place_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
+    """Finds the place of a copy: in ``target`` where that is a folder, unless only ``contents`` go there. A link that
+    ``target`` names is followed. Raises ``Conflict``, ``NotFound`` and ``OSError``."""
+    place = _follow(Path(target))
+    if place.is_dir():
+        if contents:
+            return place
+        place /= name or "root"
+    elif not is_folder and target.endswith(("/", "/.")):
+        raise NotFound(f"There is no folder {target} on this machine.", status=404)
+    if not place.parent.is_dir():
+        raise NotFound(f"There is no folder {place.parent} on this machine.", status=404)
+    old, new = _kind_at(place), FOLDER if is_folder else FILE
+    if old in (FOLDER, SPECIAL) or (old and is_folder):  # the rest is known once it is unpacked
+        raise not_replaced(place, old, new)
+    return place
+
+
+def _follow(path: Path) -> Path:
+    place = path
+    for _ in range(_MAX_LINKS):
+        # /dev/stdout leads to the file that the shell has opened, which is not to be replaced either.
+        if os.path.realpath(place.parent).endswith("/fd") and os.path.realpath(place.parent).startswith(
+            ("/proc/", "/dev/")
+        ):
+            raise Conflict(
+                f"{path} is a stream, not a file.", status=409, hint="dnet-tui exec NAME -- cat PATH prints one."
+            )
+        if not place.is_symlink():
+            return place
+        place = place.parent / os.readlink(place)
+    raise BackendError(f"{path} is a loop of links.")
+
+
+def _kind_at(path: Path) -> str:
+    try:
+        return kind_of(path.lstat().st_mode)
+    except FileNotFoundError:
+        return ""
+
+
+class _StrictHeader(tarfile.TarInfo):
+    """Header of an archive that must have its end mark: ``tarfile`` takes any broken header for the end."""
+
+    @classmethod
+    def fromtarfile(cls, archive: tarfile.TarFile) -> Self:
+        try:
+            return super().fromtarfile(archive)
+        except tarfile.HeaderError as error:
+            if type(error).__name__ == "EOFHeaderError":
+                raise
+            raise tarfile.ReadError(str(error)) from error
+
+
+def unpack(stream: BinaryIO, target: Path, progress: Progress, *, merge: bool = False) -> None:
+    """Unpacks a tar stream of one file or folder as ``target``, or with ``merge`` into that folder. Nothing there
+    changes before all has arrived. Raises ``BackendError``, ``OSError`` and ``TarError``."""
+    progress.done = 0
+    folder = target if merge else target.parent
+    try:
+        stage = tempfile.mkdtemp(prefix=f".{target.name[:50]}.", suffix=PART, dir=folder)
+    except OSError as error:
+        raise OSError(error.errno, error.strerror, str(folder)) from error
+    try:
+        part = Path(stage, "part")
+        with tarfile.open(fileobj=stream, mode="r|", bufsize=BLOCK, tarinfo=_StrictHeader) as tar:
+            folders, left_out = _unpack(tar, part, progress)
+        while stream.read(BLOCK):
+            pass  # the sender may yet report a failure
         if not os.path.lexists(part):
             raise BackendError("There is nothing in it that can be copied.")
-        if target.is_dir() and not target.is_symlink():
-            raise BackendError(f"{target} was made meanwhile.")
-        part.replace(target)
+        moves = _moves(part, target, merge=merge)
+        # Folders get their modes last: one that is read-only could be neither moved nor removed.
+        modes = {target / path.relative_to(part): member for path, member in folders.items()}
+        modes = {path: member for path, member in modes.items() if not os.path.lexists(path)}
+        _move(moves)
+        progress.complete = True
+        progress.left_out += left_out
+        for path in sorted(modes, reverse=True):
+            with contextlib.suppress(OSError):
+                _set_metadata(path, modes[path])
+    finally:
+        shutil.rmtree(stage, ignore_errors=True)
 
 
-def _unpack(tar: tarfile.TarFile, part: Path, progress: Progress) -> None:
-    folders: list[tuple[Path, tarfile.TarInfo]] = []
-    links: list[tuple[Path, str]] = []
-    for member in tar:
+def _unpack(tar: tarfile.TarFile, part: Path, progress: Progress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
+    """Returns the folders, and what was left out."""
+    folders: dict[Path, tarfile.TarInfo] = {}
+    links: dict[Path, str] = {}
+    left_out: list[str] = []
+    while (member := tar.next()) is not None:
         tar.members.clear()  # type: ignore[attr-defined]
         path = _inside(part, member.name)
         if path is None:
-            progress.left_out.append(f"{member.name} leads out of the folder")
-        elif member.isdir():
-            path.mkdir(mode=0o700, parents=True, exist_ok=True)
-            folders.append((path, member))
-        elif member.issym():
-            links.append((path, member.linkname))
-        elif member.islnk() and (other := _inside(part, member.linkname)) is not None and other.is_file():
-            os.link(other, path)
+            left_out.append(f"{member.name} leads out of the folder")
+            continue
+        path.parent.mkdir(parents=True, exist_ok=True)
+        original = _inside(part, member.linkname) if member.islnk() else None
+        if member.isdir():
+            path.mkdir(mode=0o700, exist_ok=True)
+            folders[path] = member
+        elif member.issym() and member.linkname and "\0" not in member.linkname:
+            links[path] = member.linkname
+        elif original is not None and original in links:
+            links[path] = links[original]
+        elif original is not None and original.is_file():
+            os.link(original, path)
         elif member.isreg():
-            source = tar.extractfile(member)
-            assert source is not None
-            _write(cast(BinaryIO, _Counting(cast(BinaryIO, source), progress)), path, member)
+            with open(path, "xb") as file:
+                shutil.copyfileobj(Counting(cast(BinaryIO, tar.extractfile(member)), progress), file, BLOCK)
+            _set_metadata(path, member)
         else:
-            progress.left_out.append(f"{member.name} is no file, folder or link")
-    # Links come last: nothing is ever written through one.
-    for path, linkname in links:
-        if not os.path.lexists(path):
-            path.parent.mkdir(parents=True, exist_ok=True)
+            left_out.append(f"{member.name} is no file, folder or link")
+    # Links come last, when all their parents are real folders: nothing is ever written through one.
+    for path, linkname in links.items():
+        if os.path.lexists(path):
+            left_out.append(f"the link {path.relative_to(part)} has the name of another entry")
+        else:
             path.symlink_to(linkname)
-    for path, member in reversed(folders):
-        path.chmod(member.mode & 0o777)
-        os.utime(path, (member.mtime, member.mtime))
+    return folders, left_out
 
 
 def _inside(part: Path, name: str) -> Path | None:
     """Returns the place of a member; ``None`` where its name leads elsewhere. The first part of it is the copied
     thing itself."""
-    words = name.split("/")[1:]
-    return None if ".." in words or "\0" in name else part.joinpath(*words)
+    words = name.split("/")
+    if len(words) > _MAX_DEPTH:
+        raise BackendError(f"Nothing was copied: folders are nested more than {_MAX_DEPTH} deep.")
+    return None if ".." in words or "\0" in name else part.joinpath(*words[1:])
 
 
-def _write(source: BinaryIO, path: Path, member: tarfile.TarInfo) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600), "wb") as file:
-        shutil.copyfileobj(source, file, BLOCK)
-        os.fchmod(file.fileno(), member.mode & 0o777)
-    os.utime(path, (member.mtime, member.mtime))
+def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:
+    with contextlib.suppress(OverflowError, ValueError):
+        os.utime(path, (member.mtime, member.mtime))
+    path.chmod(member.mode & 0o777)
+
+
+def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
+    """Lists the renames that put a staged copy in place. Raises ``BackendError`` where one of them must not be made."""
+    old, new = _kind_at(target), _kind_at(part)
+    if merge and old == new == FOLDER:
+        return [move for child in sorted(part.iterdir()) for move in _moves(child, target / child.name, merge=True)]
+    if old == new == LINK and os.readlink(part) == os.readlink(target):
+        return []
+    if old and not old == new == FILE:
+        raise not_replaced(target, old, new)
+    if target.parent.stat().st_dev != part.parent.stat().st_dev:
+        raise BackendError(f"Nothing was copied: {target.parent} is another file system.", hint="Copy it by itself.")
+    if not os.access(target.parent, os.W_OK | os.X_OK):
+        raise BackendError(f"Nothing was copied: {target.parent}: Permission denied.")
+    if old:
+        with contextlib.suppress(PermissionError), part.open("rb") as file:
+            os.fsync(file.fileno())  # some file systems report a full disk only now
+    return [(part, target)]
+
+
+def _move(moves: list[tuple[Path, Path]]) -> None:
+    for count, (part, target) in enumerate(moves):
+        try:
+            part.replace(target)
+        except OSError as error:
+            state = f"Only {count} of {len(moves)} entries were copied" if count else "Nothing was copied"
+            raise BackendError(f"{state}: {target} cannot be replaced: {error.strerror}.") from error

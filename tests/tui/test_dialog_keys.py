@@ -18,6 +18,7 @@ from backends.change.cli.flag_error import FilePlace, FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Prepared
+from backends.files.writing import Overwrite
 from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
 from tui.screens.box import Box, Content
@@ -32,6 +33,7 @@ from tui.screens.change.prompts import Confirm
 from tui.screens.entering import HelperQuestion
 from tui.screens.form.conflict import ConflictContent
 from tui.screens.join.anyway import JoinAnyway
+from tui.screens.overwrite import OverwriteQuestion
 from tui.screens.picker import ReplicaPicker
 from tui.screens.questions import HostKeyContent, KeysContent, SecretContent
 from tui.screens.yes_no import YesNo
@@ -76,6 +78,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Content | YesNo]]:
         lambda: Leaving(screen, ("A change.",), ()),
         lambda: PlanContent(screen, prepared, False, ignore),
         lambda: DryRun(screen, prepared, ignore),
+        lambda: OverwriteQuestion(screen, Overwrite(("/a",)), "web", False, ignore),
         lambda: PruneBox(screen, networks),
         lambda: HeldBox(screen, network, networks),
         lambda: ConnectBox(screen, service.key),

@@ -70,7 +70,7 @@ def test_a_large_file_goes_to_a_worker_and_back(lab: Lab, container: Callable[[s
         file.truncate(40_000_000_000)
     copying = subprocess.Popen(argv(lab, "cp", str(source), f"{ident}:/tmp/big"), stderr=subprocess.PIPE)
     # The engine answers nothing else about a container while it copies, so its node is asked.
-    while ".big.dnet-part" not in worker.run("ls", "-A", f"/proc/{pid}/root/tmp"):
+    while ".dnet-part" not in worker.run("ls", "-A", f"/proc/{pid}/root/tmp"):
         assert copying.poll() is None
     interrupt(copying)
     assert copying.wait(60) == 130

@@ -18,6 +18,16 @@ class CopyLine(Struct, frozen=True):
     local: str
     into: bool
     """Whether it goes into the container."""
+    follow_link: bool = False
+    archive: bool = False
+
+    @property
+    def flags(self) -> tuple[str, ...]:
+        """Its options, as ``docker cp`` takes them."""
+        return ("-L",) * self.follow_link + ("-a",) * self.archive
+
+
+_LONG = {"--follow-link": "-L", "--archive": "-a", "--quiet": "-q"}
 
 
 def copied_by(line: str) -> str:
@@ -28,11 +38,16 @@ def copied_by(line: str) -> str:
 
 def parse_copy(words: Sequence[str]) -> CopyLine:
     """Reads two places, one of them in a container. Raises ``ValueError`` with a sentence."""
-    option = next((word for word in words if word.startswith("-")), None)
-    if option == "-":
+    end = words.index("--") if "--" in words else len(words)
+    if "-" in words:
         raise ValueError("cp copies no streams; dnet-tui exec -i NAME -- tar x reads one")
-    if option is not None:
-        raise ValueError(f"cp takes no {option}: links are copied as links, and files belong to root there")
+    options = [_LONG.get(word, word) for word in words[:end] if word.startswith("-")]
+    for option in options:
+        if not re.fullmatch("-[Laq]+", option):
+            raise ValueError(f"cp takes no {option}; it has -L (follow a link) and -a (set the owner)")
+    words = [*(word for word in words[:end] if not word.startswith("-")), *words[end + 1 :]]
+    if "" in words:
+        raise ValueError("a path is empty; . is the current folder")
     if len(words) != 2:
         raise ValueError("cp needs a source and a target: cp NAME:PATH LOCAL, or cp LOCAL NAME:PATH")
     source, target = (_in_container(word) for word in words)
@@ -43,7 +58,8 @@ def parse_copy(words: Sequence[str]) -> CopyLine:
     if not name:
         raise ValueError(f"{words[0] if source else words[1]} has no container before the colon")
     # As in docker, a path without a slash in front begins at the root.
-    return CopyLine(name, f"/{path.lstrip('/')}", words[1] if source else words[0], into=target is not None)
+    local, letters = words[1] if source else words[0], "".join(options)
+    return CopyLine(name, f"/{path.lstrip('/')}", local, target is not None, "L" in letters, "a" in letters)
 
 
 def _in_container(word: str) -> tuple[str, str] | None:

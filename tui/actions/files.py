@@ -83,7 +83,7 @@ def _copy(context: ActionContext) -> None:
         context.ui.say(f"{problem}.", bad=True)
         return
     into = "in" if copied.into else ""
-    context.ui.call("copy-files", key.kind.value, key.id, name, copied.path, copied.local, into)
+    context.ui.call("copy-files", key.kind.value, key.id, name, copied.path, copied.local, into, *copied.flags)
 
 
 FILES: tuple[ActionSpec, ...] = (
@@ -106,7 +106,7 @@ FILES: tuple[ActionSpec, ...] = (
         help="Copies a file or folder between this machine and a container on any node, as docker cp does.",
         group="Object",
         verb="cp",
-        arguments="NAME:PATH LOCAL, or LOCAL NAME:PATH",
+        arguments="[-L] [-a] NAME:PATH LOCAL, or LOCAL NAME:PATH",
         told=_told,
         run=_copy,
     ),

@@ -83,7 +83,15 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _TIMEOUT,
     ),
     "compose": (_TIMEOUT,),
-    "cp": (("--node", "", "NODE", "on this node; required where several have that name"), _TIMEOUT),
+    "cp": (
+        ("--node", "", "NODE", "on this node; required where several have that name"),
+        ("--follow-link", "-L", "", "if the source is a link, copy what it points to"),
+        ("--archive", "-a", "", "copied-in files belong to the container's user, or keep their owner if it has none"),
+        ("--quiet", "-q", "", "print no progress and no summary"),
+        ("--yes", "-y", "", "do not ask before a file is overwritten in place"),
+        ("--confirm", "", "NAME", "the container's name as given, to overwrite files in a context marked production"),
+        _TIMEOUT,
+    ),
     "forward": (
         ("--node", "", "NODE", "on this node; required where several have that name"),
         ("--address", "", "ADDRESS", "address to listen on here; 127.0.0.1 by default, 0.0.0.0 lets others in"),
@@ -149,8 +157,9 @@ _MORE = {
     ),
     "cp": (
         "Copies a file or folder like docker cp, for a container, task or service on any node; the image needs no\n"
-        "program for it. A copy appears when it is whole; a file is replaced, folders are never merged.\n"
-        "Exit code: 0, 1 nothing was copied, 2 usage.\n"
+        "program for it. A copy appears when it is whole. A file is replaced; a folder, link or device never is.\n"
+        "SOURCE/. copies the contents of a folder into another one, LINK/ the folder that a link points to.\n"
+        "Exit code: 0, 1 it failed (the message says what has changed, if anything), 2 usage or not confirmed.\n"
     ),
     "forward": (
         "Makes TCP ports of a container on any node reachable on this machine, until ctrl-c. The image needs no\n"
@@ -245,6 +254,9 @@ class Arguments:
     tools: bool = False
     """True to run in the network of the container only."""
     without_journal: bool = False
+    follow_link: bool = False
+    archive: bool = False
+    quiet: bool = False
 
 
 def parse(options: StartOptions) -> Arguments:

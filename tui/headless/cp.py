@@ -16,6 +16,7 @@ from backends.errors import ReadOnly
 from backends.files.copying import copy_in, copy_out
 from backends.files.noting import copy_line, noted
 from backends.files.tree import Progress
+from backends.files.writing import Declined, Overwrite
 from tui.actions.copy_line import parse_copy
 from tui.cli import UsageError
 from tui.headless import plain
@@ -23,13 +24,14 @@ from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.settle import ClusterWatch, ConnectedCluster
 from tui.text.ago import size
+from tui.text.clean import clean
 
 
 async def run(connection: ConnectedCluster, given: Arguments) -> int:
     """Copies; the exit code. Raises ``UsageError`` and ``BackendError``."""
     cluster = connection.cluster
     try:
-        line = parse_copy(given.words)
+        line = parse_copy((*["-L"] * given.follow_link, *["-a"] * given.archive, "--", *given.words))
     except ValueError as problem:
         raise UsageError(str(problem)) from None
     if line.into and connection.readonly:
@@ -39,16 +41,25 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
         container = await finder.one(line.name, given.node, stopped=True)
         name = finder.name(container)
     progress = Progress()
-    showing = asyncio.create_task(_show(progress)) if os.isatty(2) else None
+    showing = asyncio.create_task(_show(progress)) if os.isatty(2) and not given.quiet else None
+
+    async def confirm(overwrite: Overwrite) -> None:
+        await _confirm(overwrite, line.name, given, connection.production)
+
     try:
         if line.into:
             path = None if connection.demo else Path(folders.state(), "journal.jsonl")
             changer = Changer(cluster, Journal(path), connection.context)
-            said = copy_line(changer, container, line.local, line.path)
-            work = copy_in(cluster, container, Path(line.local), line.path, progress)
+            said = copy_line(changer, container, line.local, line.path, *line.flags)
+            options = {"follow_link": line.follow_link, "archive": line.archive}
+            work = copy_in(cluster, container, line.local, line.path, progress, confirm, **options)
             place = f"{name}:" + await noted(changer, container, said, work)
         else:
-            place = str(await copy_out(cluster, container, line.path, Path(line.local), progress))
+            place = str(
+                await copy_out(cluster, container, line.path, line.local, progress, follow_link=line.follow_link)
+            )
+    except Declined as declined:
+        raise UsageError(str(declined)) from None
     except asyncio.CancelledError as cancelled:
         plain.say(f"cancelled. {str(cancelled) or 'Nothing of it is left.'}")
         raise
@@ -62,8 +73,41 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
                 await showing
     for text in progress.left_out:
         plain.say(f"left out: {text}")
-    plain.note(f"{size(progress.done)} copied to {place}")
+    if progress.warning:
+        plain.say(progress.warning)
+    if not given.quiet:
+        plain.note(f"{size(progress.done)} copied to {place}")
     return 0
+
+
+async def _confirm(overwrite: Overwrite, name: str, given: Arguments, production: bool) -> None:
+    """Asks as ``do`` does before a loss. Raises ``Declined``."""
+    loss = " ".join(overwrite.sentences(name))
+    if production and given.confirm:
+        if given.confirm != name:
+            raise Declined(f"--confirm has to be {name}, since this context is marked production.")
+    elif production or (overwrite.risk and not given.yes):
+        why = "This context is marked production"
+        if not (os.isatty(0) and os.isatty(2)):
+            need = f"{why}; it needs --confirm {name}" if production else "There is no terminal to ask; use --yes"
+            raise Declined(f"{loss} {need}.")
+        plain.note(loss)
+        reply = await _ask(f"{why}. Type {name}: " if production else "Overwrite in place? [y/N] ")
+        if not (reply == name if production else reply.lower() in ("y", "yes")):
+            raise Declined("cancelled; nothing was changed")
+
+
+async def _ask(question: str) -> str:
+    """Reads a line from the terminal; the loop goes on meanwhile, so that ctrl-c works."""
+    sys.stderr.write(clean(question))
+    sys.stderr.flush()
+    loop, typed = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(0, typed.set)
+    try:
+        await typed.wait()
+    finally:
+        loop.remove_reader(0)
+    return os.fsdecode(os.read(0, 4096)).strip()
 
 
 async def _show(progress: Progress) -> None:
@@ -72,6 +116,9 @@ async def _show(progress: Progress) -> None:
     try:
         while True:
             await asyncio.sleep(0.5)
+            if not progress.done:  # a question may be open
+                began = time.monotonic()
+                continue
             rate = progress.done / (time.monotonic() - began)
             of = f" of {size(progress.total)}" if progress.total else ""
             sys.stderr.write(f"\r\x1b[K{size(progress.done)}{of}, {size(rate)}/s")

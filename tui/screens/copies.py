@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from backends import folders
@@ -13,9 +12,12 @@ from backends.errors import BackendError
 from backends.files.copying import copy_in, copy_out
 from backends.files.noting import copy_line, noted
 from backends.files.tree import Progress
+from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Key
+from backends.state.wording import listing
 from tui.look.symbols import sym
+from tui.screens.overwrite import confirm_on
 from tui.text.ago import size
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
@@ -102,19 +104,29 @@ class Copies:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _copy(self, copy: Copy, key: Key, copied: CopyLine) -> None:
-        cluster, local = self._cluster, Path(folders.whole(copied.local))
+        cluster, local = self._cluster, folders.whole(copied.local)
         try:
             container = await container_at(cluster, key)
             if copied.into:
                 changer = self._screen.change_flow.changer
-                said = copy_line(changer, container, str(local), copied.path)
-                work = copy_in(cluster, container, local, copied.path, copy.progress)
+                said = copy_line(changer, container, local, copied.path, *copied.flags)
+                confirm = confirm_on(self._screen, copied.name)
+                options = {"follow_link": copied.follow_link, "archive": copied.archive}
+                work = copy_in(cluster, container, local, copied.path, copy.progress, confirm, **options)
                 copy.made = await noted(changer, container, said, work)
             else:
-                await copy_out(cluster, container, copied.path, local, copy.progress)
-        except asyncio.CancelledError:
-            copy.outcome, copy.cancelled = "ended; nothing of it is left", True
+                await copy_out(cluster, container, copied.path, local, copy.progress, follow_link=copied.follow_link)
+        except asyncio.CancelledError as cancelled:
+            copy.outcome, copy.cancelled = (
+                f"ended. {cancelled}" if str(cancelled) else "ended; nothing of it is left",
+                True,
+            )
+            if str(cancelled):
+                self._screen.say(f"{copy.words}: {copy.outcome}", bad=True)
             raise
+        except Declined:
+            copy.outcome, copy.cancelled = "cancelled; nothing was changed", True
+            self._screen.hint(copy.outcome)
         except (BackendError, OSError) as error:
             copy.outcome = str(error)
             hint = getattr(error, "hint", "")
@@ -123,7 +135,11 @@ class Copies:
             left = copy.progress.left_out
             copy.outcome = size(copy.progress.done) + (f", {len(left)} left out: {left[0]}" if left else "")
             copy.good = True
-            self._screen.say(f"copied {copy.words}")
+            remarks = (*((f"Left out: {listing(left)}.",) if left else ()), copy.progress.warning)
+            if remark := " ".join(remarks).strip():
+                self._screen.toast.add(f"copied {copy.words}. {remark}", "warn")
+            else:
+                self._screen.say(f"copied {copy.words}")
 
     def rows(self, now: float, cells: int) -> tuple[Line, ...]:
         """Rows of those that go on, and of the last ones that ended."""

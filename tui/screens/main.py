@@ -739,11 +739,11 @@ class MainScreen(Screen[None]):
         if self._copies is not None:
             await self._copies.close()
 
-    def _copy_files(self, kind: str, id: str, name: str, path: str, local: str, into: str) -> None:
+    def _copy_files(self, kind: str, id: str, name: str, path: str, local: str, into: str, *flags: str) -> None:
         from tui.actions.copy_line import CopyLine
 
         self.hint(f"copying {path if not into else local}")
-        self.copies.begin(Key(Kind(kind), id), CopyLine(name, path, local, bool(into)))
+        self.copies.begin(Key(Kind(kind), id), CopyLine(name, path, local, bool(into), "-L" in flags, "-a" in flags))
 
     def _forward(self, kind: str, id: str, name: str, port: str, local: str) -> None:
         async def forward() -> None:

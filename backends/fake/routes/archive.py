@@ -65,6 +65,15 @@ def write(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     with tarfile.open(fileobj=io.BytesIO(request.body)) as tar:
         for member in tar:
             target = posixpath.join(path, member.name)
+            if member.islnk():
+                # As the real engine does, it clears the place before it knows whether the link can be made.
+                files.remove(target)
+                text = files.read(posixpath.join(path, member.linkname))
+                if text is None:
+                    raise HttpError(500, f"link {member.linkname} {target}: no such file or directory")
+                files.write(target, text)
+                files.changed[target] = api.world.now()
+                continue
             source = tar.extractfile(member) if member.isreg() else None
             if source is None:
                 files.make(target)

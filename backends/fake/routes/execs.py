@@ -100,7 +100,7 @@ def refusal(execution: Execution, shells: tuple[str, ...], api_version: str) -> 
     program = execution.argv[0] if execution.argv else ""
     name = program.rpartition("/")[2]
     # an image without any shell has no other tools either
-    if name in shells or (shells and (name in COMMANDS or name in ("sleep", "exit"))):
+    if name in shells or (shells and (name in COMMANDS or name in ("sleep", "exit", "dd"))):
         return None
     where = "no such file or directory" if "/" in program else "executable file not found in $PATH"
     if "/" in program:
@@ -133,6 +133,8 @@ async def run(api: Api, execution: Execution, box: Obj, pipe: Pipe) -> int:
     name = execution.argv[0].rpartition("/")[2]
     if name == "nc":
         return await _page(pipe, box["Config"]["Hostname"])
+    if name == "dd":
+        return await _dd(pipe, files_of(api, box), execution)
     known = ends(api.world)
     session = ShellState(
         box,
@@ -159,6 +161,18 @@ async def run(api: Api, execution: Execution, box: Obj, pipe: Pipe) -> int:
         code = end.code
     await pipe.flush()
     return code
+
+
+async def _dd(pipe: Pipe, files: Files, execution: Execution) -> int:
+    """Writes the input to the file of ``of=``; without input it changes nothing."""
+    received = b""
+    while execution.stdin and (data := await pipe.read()):
+        received += data
+    for word in execution.argv:
+        if word.startswith("of=") and execution.stdin:
+            files.write(word.removeprefix("of="), received.decode("utf-8", "surrogateescape"))
+    await pipe.flush()
+    return 0
 
 
 async def _page(pipe: Pipe, name: str) -> int:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import errno
 import io
 import os
+import random
 import tarfile
 from pathlib import Path
 
@@ -11,7 +13,7 @@ import pytest
 
 from backends.errors import BackendError, Conflict
 from backends.files.folder import read_headers, read_rows
-from backends.files.tree import Progress, packer, place_for, source_of, unpack
+from backends.files.tree import Progress, pack, place_for, scan, unpack
 
 
 def archive(*members: tuple[str, bytes, str]) -> io.BytesIO:
@@ -41,10 +43,12 @@ def test_a_folder_goes_there_and_back(tmp_path: Path) -> None:
     (source / "link").symlink_to("/etc/passwd")
     (source / "run").write_text("#!/bin/sh\n")
     (source / "run").chmod(0o750)
-    assert source_of(source).size == 4 + 10 + 11
     # WHEN it is packed and unpacked
     body, packed, unpacked = io.BytesIO(), Progress(), Progress()
-    packer(source, packed)(body, "other")
+    items = scan(str(source), packed)
+    for item in items:
+        item.header.name = f"other/{item.name}"
+    pack(body, ((item.header, item) for item in items), packed)
     body.seek(0)
     unpack(body, tmp_path / "copy", unpacked)
     # THEN the copy is the same, and all bytes of files were counted
@@ -56,16 +60,6 @@ def test_a_folder_goes_there_and_back(tmp_path: Path) -> None:
     assert sorted(path.name for path in tmp_path.iterdir()) == ["copy", "site"]
 
 
-def test_what_goes_into_a_container_belongs_to_root(tmp_path: Path) -> None:
-    body = io.BytesIO()
-    (tmp_path / "a").write_text("x")
-    packer(tmp_path / "a", Progress())(body, "b")
-    body.seek(0)
-    with tarfile.open(fileobj=body) as tar:
-        (member,) = tar.getmembers()
-    assert (member.name, member.uid, member.gid, member.uname) == ("b", 0, 0, "")
-
-
 @pytest.mark.parametrize(
     "members",
     [
@@ -73,6 +67,13 @@ def test_what_goes_into_a_container_belongs_to_root(tmp_path: Path) -> None:
         [("d/../out", FILE, "x")],
         [("d/link", LINK, "{out}"), ("d/link/out", FILE, "x")],
         [("d/link", LINK, ".."), ("d/link/out", FILE, "x")],
+        [("d/link", LINK, "{out}"), ("d/link/out", LINK, "x")],
+        [("d/link", LINK, "{out}"), ("d/link/sub/out", LINK, "x")],
+        [("d/link", LINK, "{out}"), ("d/link/out", FOLDER, "")],
+        [("d/link", LINK, "{out}/../secret"), ("d/link", FILE, "x")],
+        [("d/link", LINK, "{out}/.."), ("d/hard", HARD, "d/link/secret")],
+        [("{out}/absolute", FILE, "x")],
+        [("d/hard", HARD, "{out}/../secret")],
         [("d/hard", HARD, "d/../../secret")],
         [("d/hard", HARD, "/../secret")],
         [("d/device", tarfile.CHRTYPE, "")],
@@ -83,7 +84,9 @@ def test_nothing_is_written_or_read_outside(tmp_path: Path, members: list[tuple[
     (tmp_path / "secret").write_text("secret")
     (tmp_path / "in").mkdir()
     (tmp_path / "out").mkdir()
-    told = [(name, kind, text.format(out=tmp_path / "out")) for name, kind, text in members]
+    told = [
+        (name.format(out=tmp_path / "out"), kind, text.format(out=tmp_path / "out")) for name, kind, text in members
+    ]
     # WHEN it is copied out
     progress = Progress()
     unpack(archive(("d", FOLDER, ""), *told), tmp_path / "in" / "d", progress)
@@ -92,6 +95,90 @@ def test_nothing_is_written_or_read_outside(tmp_path: Path, members: list[tuple[
     assert [path.name for path in (tmp_path / "in").iterdir()] == ["d"]
     assert not list((tmp_path / "out").iterdir())
     assert not (tmp_path / "in" / "d" / "hard").exists()
+    assert (tmp_path / "secret").read_text() == "secret"
+
+
+def state(folder: Path) -> dict[str, object]:
+    """All that a write could change below a folder."""
+    entries: dict[str, object] = {}
+    for path in folder.rglob("*"):
+        content = os.readlink(path) if path.is_symlink() else path.read_text() if path.is_file() else None
+        entries[str(path.relative_to(folder))] = (path.lstat().st_mode, path.lstat().st_nlink, content)
+    return entries
+
+
+@pytest.mark.parametrize("merge", [False, True])
+def test_no_random_archive_changes_anything_outside(tmp_path: Path, merge: bool) -> None:
+    chance, outside = random.Random(7), tmp_path / "outside"
+    (outside / "a").mkdir(parents=True)
+    (outside / "b").write_text("secret")
+    before, accepted = state(outside), 0
+
+    def name() -> str:
+        words = chance.choices(["a", "b", "c", "..", ".", ""], [5, 5, 3, 1, 1, 1], k=chance.randrange(4))
+        return "/".join((chance.choice(["d", "d", "d", ".", "", "..", str(outside)]), *words))
+
+    for number in range(300):
+        target = tmp_path / str(number) / "d"
+        (target if merge else target.parent).mkdir(parents=True)
+        if merge:
+            (target / "c").symlink_to(outside)
+        members = [
+            (name(), kind, chance.choice([name(), str(outside), str(outside / "b"), "../../outside"]))
+            for kind in chance.choices([FILE, FOLDER, LINK, LINK, HARD], k=chance.randrange(1, 6))
+        ]
+        try:
+            unpack(archive(*members), target, Progress(), merge=merge)
+            accepted += 1
+        except (BackendError, OSError):
+            pass
+        assert state(outside) == before, members
+        assert set(os.listdir(target.parent)) <= {"d"}, members
+    assert accepted > 50
+
+
+@pytest.mark.parametrize("obstacle", ["link", "pipe", "folder"])
+def test_a_merge_replaces_files_only_and_else_changes_nothing(tmp_path: Path, obstacle: str) -> None:
+    (tmp_path / "a").write_text("old")
+    {"link": lambda path: path.symlink_to("a"), "pipe": os.mkfifo, "folder": os.mkdir}[obstacle](tmp_path / "z")
+    before = state(tmp_path)
+    members = [("d", FOLDER, ""), ("d/a", FILE, "new"), ("d/z", FILE, "new")]
+    with pytest.raises(Conflict, match="z is there already"):
+        unpack(archive(*members), tmp_path, Progress(), merge=True)
+    assert state(tmp_path) == before
+    unpack(archive(*members[:2]), tmp_path, Progress(), merge=True)
+    assert (tmp_path / "a").read_text() == "new"
+    assert state(tmp_path).keys() == before.keys()
+
+
+def test_a_target_that_is_a_link_is_followed_but_not_to_a_device_or_stream(tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to("real")
+    assert place_for("x", str(tmp_path / "link"), is_folder=False) == tmp_path / "real"
+    os.mkfifo(tmp_path / "real")
+    with pytest.raises(Conflict, match="a device, pipe or socket, which is not replaced"):
+        place_for("x", str(tmp_path / "link"), is_folder=False)
+    with (tmp_path / "log").open("w") as log, pytest.raises(Conflict, match="is a stream"):
+        place_for("x", f"/dev/fd/{log.fileno()}", is_folder=False)
+
+
+def test_the_old_file_survives_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(_: int) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    (tmp_path / "f").write_text("old")
+    before = state(tmp_path)
+    monkeypatch.setattr(os, "fsync", full)
+    with pytest.raises(OSError, match="No space"):
+        unpack(archive(("f", FILE, "new")), tmp_path / "f", Progress())
+    assert state(tmp_path) == before
+
+
+@pytest.mark.parametrize("tail", [b"", b'{"message":"broken"}', b"x" * 512])
+def test_an_archive_that_ends_between_two_files_is_no_copy(tmp_path: Path, tail: bytes) -> None:
+    body = archive(("d", FOLDER, ""), ("d/a", FILE, "x"), ("d/b", FILE, "x")).getvalue()
+    with pytest.raises(tarfile.ReadError):
+        unpack(io.BytesIO(body[: 3 * 512] + tail), tmp_path / "d", Progress())
+    assert not list(tmp_path.iterdir())
 
 
 def test_no_half_copy_stays(tmp_path: Path) -> None:
@@ -104,10 +191,10 @@ def test_no_half_copy_stays(tmp_path: Path) -> None:
 def test_folders_are_not_merged(tmp_path: Path) -> None:
     (tmp_path / "etc").mkdir()
     with pytest.raises(Conflict, match="is there already"):
-        place_for("etc", tmp_path, is_folder=True)
-    assert place_for("etc", tmp_path / "other", is_folder=True) == tmp_path / "other"
+        place_for("etc", str(tmp_path), is_folder=True)
+    assert place_for("etc", str(tmp_path / "other"), is_folder=True) == tmp_path / "other"
     with pytest.raises(BackendError, match="There is no folder"):
-        place_for("etc", tmp_path / "no" / "other", is_folder=False)
+        place_for("etc", str(tmp_path / "no" / "other"), is_folder=False)
 
 
 def test_a_folder_is_read_from_what_stat_prints() -> None:

@@ -4,22 +4,30 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
+import re
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
 
 from backends.cluster import EngineCluster
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError, NotFound, ReadOnly
+from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly
 from backends.fake import FakeServer
 from backends.fake.shell.commands import ShellState
-from backends.files import copying
+from backends.files.access import ContainerFiles
+from backends.files.copying import absolute, copy_in
 from backends.files.editing import read_content, write_content
+from backends.files.tree import Progress
+from backends.files.writing import Declined
 from backends.model import Kind
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.copy_line import CopyLine, copied_by, parse_copy
+from tui.cli import UsageError
 from tui.headless import cp
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
@@ -28,6 +36,12 @@ from tui.headless.settle import ConnectedCluster
 def test_places_are_read_as_docker_reads_them() -> None:
     assert parse_copy(["web:/etc/x", "."]) == CopyLine("web", "/etc/x", ".", into=False)
     assert parse_copy(["./a:b", "web:tmp"]) == CopyLine("web", "/tmp", "./a:b", into=True)
+    assert parse_copy(["-aL", "a/.", "web:/b/"]) == CopyLine("web", "/b/", "a/.", True, True, True)
+    assert parse_copy(["--follow-link", "--", "-x", "web:/"]) == CopyLine("web", "/", "-x", True, follow_link=True)
+
+
+def test_the_journal_keeps_what_an_ending_means() -> None:
+    assert [absolute(path) for path in ("/a/.", "/a/./", "/a/", "/a/../b", "/")] == ["/a/.", "/a/.", "/a/", "/b", "/"]
 
 
 @pytest.mark.parametrize(
@@ -37,7 +51,8 @@ def test_places_are_read_as_docker_reads_them() -> None:
         (["a", "b"], "both are on this machine"),
         (["a:b", "b:c"], "both are on containers"),
         (["-", "web:/"], "copies no streams"),
-        (["-a", "x", "web:/"], "takes no -a"),
+        (["-r", "x", "web:/"], "takes no -r"),
+        (["", "web:/"], "a path is empty"),
         ([":/x", "."], "no container before the colon"),
     ],
 )
@@ -47,10 +62,10 @@ def test_what_makes_no_sense_is_refused(words: list[str], said: str) -> None:
 
 
 @contextlib.asynccontextmanager
-async def connected(*, readonly: bool = False) -> AsyncIterator[ConnectedCluster]:
+async def connected(*, readonly: bool = False, production: bool = False) -> AsyncIterator[ConnectedCluster]:
     async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER, Kind.NODE, Kind.SERVICE) as cluster:
         made: EngineCluster = cluster
-        yield ConnectedCluster(made, "demo", readonly, demo=True)
+        yield ConnectedCluster(made, "demo", readonly, production, demo=True)
 
 
 async def test_a_file_goes_there_and_back(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -67,7 +82,7 @@ async def test_a_file_goes_there_and_back(tmp_path: Path, capsys: pytest.Capture
     assert "25 KiB copied to toolbox:/tmp/there" in capsys.readouterr().err
 
 
-async def no_such_file(_: object, __: object, program: str, *words: str) -> tuple[int, bytes, str]:
+async def no_such_file(_: object, program: str, *words: str) -> tuple[int, bytes, str]:
     return (1, b"", f"mv: cannot stat '{words[1]}': No such file or directory") if program == "mv" else (0, b"", "")
 
 
@@ -92,30 +107,99 @@ async def test_a_way_over_a_missing_folder_is_shortened_as_docker_does(
     async with connected() as connection:
         assert await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/tmp/nosuch/../there"))) == 0
         assert await cp.run(connection, Arguments("cp", words=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
-        # WHEN a folder hides what the engine writes THEN the hint is a line that works
-        monkeypatch.setattr(copying, "run", no_such_file)
-        with pytest.raises(BackendError, match="/tmp is kept in memory") as caught:
+        # WHEN the container has mounted something over the folder by itself THEN that is no success
+        monkeypatch.setattr(ContainerFiles, "run", no_such_file)
+        with pytest.raises(BackendError, match=r"has mounted something over /tmp.* Nothing was copied\.$"):
             await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/tmp/a b")))
-        assert "dnet-tui exec -i toolbox -- tee '/tmp/a b' < FILE" in caught.value.hint
+        # WHEN a folder is known to be in memory THEN the hint is a line that works
+        with pytest.raises(BackendError, match="/dev is kept in memory") as caught:
+            await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/dev/shm/a b")))
+        assert "dnet-tui exec -i toolbox -- tee '/dev/shm/a b' < FILE" in caught.value.hint
 
 
-@pytest.mark.parametrize(
-    ("place", "said"),
-    [
-        ("toolbox:/tmp/there", "Nothing of it is left."),
-        ("cert-watcher:/there", "A part of it may be left in the container: /there."),
-    ],
-)
-async def test_a_cancelled_copy_tells_what_is_left(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], place: str, said: str
+async def text_of(connection: ConnectedCluster, name: str, path: str) -> bytes:
+    box = next(c for c in connection.cluster.snapshot.containers.values() if c.name == name)
+    return (await read_content(connection.cluster, box, path)).data
+
+
+@pytest.mark.parametrize("name", ["toolbox", "cert-watcher"])
+async def test_a_cancelled_copy_leaves_nothing_with_or_without_programs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], name: str
 ) -> None:
-    source = tmp_path / "in"
-    source.write_text("x")
+    (tmp_path / "in").write_text("x")
+    write = SdkEngine.write_files
+
+    async def cancelled(engine: SdkEngine, *arguments: Any, over_folders: bool = False) -> None:
+        await write(engine, *arguments, over_folders=over_folders)
+        raise asyncio.CancelledError
+
     async with connected() as connection:
-        monkeypatch.setattr(SdkEngine, "write_files", AsyncMock(side_effect=asyncio.CancelledError))
+        old = await text_of(connection, name, "/etc/passwd")
+        monkeypatch.setattr(SdkEngine, "write_files", cancelled)
         with pytest.raises(asyncio.CancelledError):
-            await cp.run(connection, Arguments("cp", words=(str(source), place)))
-    assert capsys.readouterr().err == f"dnet-tui: cancelled. {said}\n"
+            await cp.run(connection, Arguments("cp", words=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
+        assert capsys.readouterr().err == "dnet-tui: cancelled. Nothing of it is left.\n"
+        await cp.run(connection, Arguments("cp", words=(f"{name}:/etc", str(tmp_path))))
+    assert (tmp_path / "etc" / "passwd").read_bytes() == old
+    assert not list((tmp_path / "etc").glob(".*"))
+
+
+async def test_a_lost_connection_names_what_may_be_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "in").write_text("x")
+    async with connected() as connection:
+        monkeypatch.setattr(SdkEngine, "write_files", AsyncMock(side_effect=Disconnected("It was lost.")))
+        monkeypatch.setattr(ContainerFiles, "run", AsyncMock(side_effect=Disconnected("It was lost.")))
+        with pytest.raises(Disconnected, match=r"Nothing was copied\. .* may be left .*: /tmp/\.f\.\w+\.dnet-part\.$"):
+            await cp.run(connection, Arguments("cp", words=(str(tmp_path / "in"), "toolbox:/tmp/f")))
+
+
+@pytest.mark.parametrize("failing", ["the trial link", "the link"])
+async def test_a_failure_after_staging_says_what_may_be_lost(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, failing: str
+) -> None:
+    (tmp_path / "in").write_text("new")
+    write, calls = SdkEngine.write_files, itertools.count(1)
+
+    async def refusing(engine: SdkEngine, *arguments: Any, over_folders: bool = False) -> None:
+        if next(calls) == (2 if failing == "the trial link" else 3):
+            raise ApiError("link a b: operation not permitted", status=500)
+        await write(engine, *arguments, over_folders=over_folders)
+
+    monkeypatch.setattr(SdkEngine, "write_files", refusing)
+    async with connected() as connection:
+        cluster, name = connection.cluster, "cert-watcher"
+        box = next(c for c in cluster.snapshot.containers.values() if c.name == name)
+        old = await text_of(connection, name, "/etc/passwd")
+        with pytest.raises(BackendError) as caught:
+            await copy_in(cluster, box, str(tmp_path / "in"), "/etc/passwd", Progress())
+        assert await text_of(connection, name, "/etc/passwd") == old
+        if failing == "the link":
+            # THEN the complete copy is not removed
+            kept = re.search(r"may be replaced or missing; the complete copy is kept in (\S+)\.$", str(caught.value))
+            assert kept is not None
+            assert await text_of(connection, name, f"{kept[1]}/passwd") == b"new"
+            return
+        # THEN on a file system without hard links it is written in place, and only after a yes
+        assert isinstance(caught.value, Declined)
+        calls = itertools.count(1)
+        await cp.run(connection, Arguments("cp", yes=True, words=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
+        assert await text_of(connection, name, "/etc/passwd") == b"new"
+
+
+async def test_production_overwrites_only_with_the_name(tmp_path: Path) -> None:
+    source = tmp_path / "f"
+    source.write_text("first")
+    async with connected(production=True) as connection:
+        # GIVEN a new file, which needs no confirmation
+        await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/tmp")))
+        source.write_text("second")
+        for words in ((str(source), "toolbox:/tmp"), (f"{tmp_path}/.", "toolbox:/tmp")):
+            for given in (Arguments("cp"), Arguments("cp", yes=True), Arguments("cp", confirm="other")):
+                with pytest.raises(UsageError, match=r"--confirm (has to be )?toolbox"):
+                    await cp.run(connection, replace(given, words=words))
+        assert await text_of(connection, "toolbox", "/tmp/f") == b"first"
+        await cp.run(connection, Arguments("cp", confirm="toolbox", words=(str(source), "toolbox:/tmp")))
+        assert await text_of(connection, "toolbox", "/tmp/f") == b"second"
 
 
 async def test_a_readonly_session_copies_out_only(tmp_path: Path) -> None:

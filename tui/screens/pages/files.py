@@ -13,15 +13,17 @@ from stat import S_IFDIR
 
 from backends.api import Interest
 from backends.errors import BackendError
-from backends.files.editing import ChangedMeanwhile, Content, read_content, write_content
+from backends.files.editing import ChangedMeanwhile, Content, read_content, read_for_editing, write_content
 from backends.files.folder import Entry, Folder, list_folder
 from backends.files.noting import copy_line, noted
+from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Container, Key, Kind
 from tui.actions.copy_line import CopyLine
 from tui.actions.files import short_name
 from tui.look.symbols import sym
 from tui.places import Place
+from tui.screens.overwrite import confirm_on
 from tui.screens.pages.list import ListPage
 from tui.screens.yes_no import YesNo
 from tui.tables.files import file_key, files_table, inside
@@ -243,7 +245,11 @@ class FilesPage(ListPage):
     async def _edited(self, path: str) -> None:
         screen = self.ui
         container = await self._container(self.place)
-        old = await read_content(screen.cluster, container, path)
+        try:
+            old = await read_for_editing(screen.cluster, container, path)
+        except BackendError as error:
+            screen.say(f"{error} {error.hint}".strip(), bad=True)
+            return
         if not old.is_text or not old.whole:
             why = "is no text" if old.whole else "is too large to be edited"
             screen.say(f"{path} {why}; o copies it to this machine.", bad=True)
@@ -257,30 +263,32 @@ class FilesPage(ListPage):
             screen.hint("nothing was changed")
             return
         try:
-            written = await self._write(container, old, text)
-        except (BackendError, OSError) as error:
-            screen.say(f"{path} was not written: {error} Your text is in {_kept(path, text)}.", bad=True)
-            return
-        if written:
-            screen.say(f"{path} written, owner and mode kept")
-        else:
+            warning = await self._write(container, old, text)
+        except Declined:
             screen.say(f"{path} stays as it is. Your text is in {_kept(path, text)}.", bad=True)
+        except (BackendError, OSError) as error:
+            screen.say(f"{path} was not saved: {error} Your text is in {_kept(path, text)}.", bad=True)
+        else:
+            screen.say(f"{path} written, owner and mode kept" + (f". {warning}" if warning else ""), bad=bool(warning))
         self._again()
 
-    async def _write(self, container: Container, old: Content, text: bytes) -> bool:
-        """Writes the text; asks first where somebody else has changed the file. ``False`` where that is to stay."""
+    async def _write(self, container: Container, old: Content, text: bytes) -> str:
+        """Writes the text; asks first where somebody else has changed the file. Returns a warning, if there is one.
+        Raises ``Declined``."""
         screen = self.ui
         changer = screen.change_flow.changer
         said = copy_line(changer, container, "-", old.path)
-        try:
-            await noted(changer, container, said, write_content(screen.cluster, container, old, text))
-        except ChangedMeanwhile as changed:
-            rows = (f"Somebody else has changed {old.path} meanwhile:", *_difference(old.data, changed.now.data))
-            if not await YesNo.answered(screen, "Write yours over it?", rows, "writes yours over it"):
-                return False
-            work = write_content(screen.cluster, container, changed.now, text, over=True)
-            await noted(changer, container, said, work)
-        return True
+        confirm = confirm_on(screen, short_name(screen.cluster.snapshot, container.key))
+        while True:
+            try:
+                return await noted(
+                    changer, container, said, write_content(screen.cluster, container, old, text, confirm)
+                )
+            except ChangedMeanwhile as changed:
+                rows = (f"Somebody else has changed {old.path} meanwhile:", *_difference(old.data, changed.now.data))
+                if not await YesNo.answered(screen, "Write yours over it?", rows, "writes yours over it"):
+                    raise Declined("The other change stays.") from None
+                old = changed.now
 
 
 def _difference(old: bytes, now: bytes) -> tuple[str, ...]:

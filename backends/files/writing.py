@@ -1,0 +1,458 @@
+"""Writes into a container without putting its old files at risk.
+
+All data first goes into a staging folder with a name of its own, on the file system of its destination. Then the
+image's ``mv`` puts it in place. Where that cannot be done (the container is stopped, has no ``mv``, or its root has no
+capabilities; or folders are merged) the engine does it: unpacking a hard link replaces a file without needing space.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import copy
+import hashlib
+import os
+import posixpath
+import secrets
+import shutil
+import tarfile
+import tempfile
+from collections import Counter
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import IO, BinaryIO, TypeVar, cast
+
+from backends.api import PathStat
+from backends.errors import ApiError, BackendError, NotFound
+from backends.files.access import ContainerFiles
+from backends.files.folder import entries_in
+from backends.files.tree import (
+    FILE,
+    FOLDER,
+    LINK,
+    PART,
+    SPECIAL,
+    Counting,
+    Item,
+    Progress,
+    kind_of,
+    not_replaced,
+    pack,
+)
+from backends.state.wording import listing
+
+_T = TypeVar("_T")
+#: Seconds that removing a staging folder may take after a failure.
+_CLEANUP_TIMEOUT = 30.0
+#: Entries of a folder above which listing it is quicker than looking up each.
+_MANY = 10
+
+
+@dataclass(frozen=True, slots=True)
+class Overwrite:
+    """Files that a copy is about to replace."""
+
+    paths: tuple[str, ...]
+    risk: str = ""
+    """Why some cannot be staged, and what follows from that; empty where all can."""
+
+    def sentences(self, container: str) -> tuple[str, ...]:
+        """Says what is lost, for a question."""
+        loss = f"This overwrites {listing(self.paths)} in {container}; the old contents are not kept."
+        return (loss, self.risk) if self.risk else (loss,)
+
+
+class Declined(BackendError):
+    """An overwrite was not confirmed; nothing was written."""
+
+
+#: Hears of every overwrite before it begins, and raises ``Declined`` to prevent it.
+Confirm = Callable[[Overwrite], Awaitable[None]]
+
+
+async def refuse_risk(overwrite: Overwrite) -> None:
+    """The ``Confirm`` of a caller that cannot ask."""
+    if overwrite.risk:
+        raise Declined(overwrite.risk)
+
+
+def kind_at(entry: PathStat | None) -> str:
+    """Returns the kind of what is at a path; empty for nothing."""
+    if entry is None:
+        return ""
+    return LINK if entry.target else FOLDER if entry.is_folder else SPECIAL if entry.is_special else FILE
+
+
+def check_writable(files: ContainerFiles, path: str) -> None:
+    """Raises ``BackendError`` where the mounts tell that a resolved path cannot be written."""
+    if files.is_hidden(path):
+        raise files.hidden_error(path, writing=True)
+    if files.mount_of(path).read_only:
+        raise _read_only(files, files.mount_of(path).destination)
+
+
+async def put(
+    files: ContainerFiles,
+    path: str,
+    items: Sequence[Item],
+    progress: Progress,
+    confirm: Confirm,
+    *,
+    merge: bool = False,
+) -> None:
+    """Writes a file or folder at a resolved path, or with ``merge`` into that folder. Raises ``BackendError``; its
+    text, and that of a ``CancelledError``, says what has changed or is left, if anything."""
+    await _Upload(files, path, items, progress, confirm, merge).run()
+
+
+class _Upload:
+    def __init__(
+        self, files: ContainerFiles, path: str, items: Sequence[Item], progress: Progress, confirm: Confirm, merge: bool
+    ) -> None:
+        self._files, self._path, self._progress, self._confirm, self._merge = files, path, progress, confirm, merge
+        self._items = {self._place(item.name): item for item in items}
+        self._base = path if merge else posixpath.dirname(path)
+        self._stage_name = f".{posixpath.basename(path)[:50]}.{secrets.token_hex(6)}{PART}"
+        self._paths: list[str] = []
+        """What is staged, in the order of the items."""
+        self._replaced: list[str] = []
+        self._mounted: list[str] = []
+        self._stages: set[str] = set()
+        self._state = ""
+        """What has changed for good, in case it ends now."""
+
+    async def run(self) -> None:
+        await self._compare()
+        in_place = [await _InPlace.open(self._files, path) for path in self._mounted]
+        if self._replaced or in_place:
+            # The engine's own files, such as /etc/hosts, are generated anew at each start: nothing there can be lost.
+            risky = [path for path in self._mounted if self._files.mount_of(path).type != "generated"]
+            risk = (
+                f"{listing(risky)} {'is' if len(risky) == 1 else 'are each'} mounted from the node, and can only be "
+                "written in place. Programs may read it half written; after a failure the old contents are "
+                "written back, if that is possible."
+            )
+            await self._confirm(Overwrite((*self._mounted, *self._replaced), risk if risky else ""))
+        try:
+            await self._stage()
+            for file in in_place:
+                await file.write(self._items[file.path], self._progress)
+                self._state = f"{self._state} {file.path} was written.".strip()
+            if not await _finish(self._commit()):
+                await self._write_directly()
+        except (BackendError, OSError, asyncio.CancelledError) as error:
+            left = await self._clean_up()
+            if isinstance(error, asyncio.CancelledError):
+                raise asyncio.CancelledError(" ".join(filter(None, (str(error), self._state, left)))) from error
+            cause = error if isinstance(error, BackendError) else BackendError(local_failure(error))
+            state = self._state or ("" if isinstance(error, _Damaged) else "Nothing was copied.")
+            cause.args = (" ".join(filter(None, (str(cause), state, left))),)
+            raise cause from cause.__cause__
+        self._progress.warning = await self._clean_up()
+
+    def _place(self, name: str) -> str:
+        return posixpath.join(self._path, name) if name else self._path
+
+    async def _compare(self) -> None:
+        """Sorts the items by what is in their place now. Raises ``Conflict`` for what must not be replaced."""
+        files = self._files
+        sizes = Counter(posixpath.dirname(path) for path in self._items)
+        # The folders that exist, each with the kinds of its entries where it was listed.
+        folders: dict[str, dict[str, str] | None] = {posixpath.dirname(self._path): None}
+        for path, item in self._items.items():
+            folder, name = posixpath.split(path)
+            if files.is_hidden(path):
+                raise files.hidden_error(path, writing=True)
+            if folder not in folders:
+                old = ""
+            elif (listed := folders[folder]) is not None:
+                old = listed.get(name, "")
+            else:
+                old = kind_at(await files.stat(path))
+            if self._merge and old == item.kind == FOLDER:
+                content = await entries_in(files, path) if sizes[path] > _MANY else None
+                complete = content is not None and not content.partial
+                folders[path] = {e.name: kind_of(e.mode) for e in content.entries} if content and complete else None
+                continue
+            if old == item.kind == LINK:
+                wanted = await files.resolve(posixpath.join(folder, item.header.linkname))
+                if wanted == await files.resolve(path):
+                    continue
+            if old and not old == item.kind == FILE:
+                raise not_replaced(path, old, item.kind)
+            check_writable(files, path)
+            if old and path in files.mounts:
+                self._mounted.append(path)
+                continue
+            self._paths.append(path)
+            if old:
+                self._replaced.append(path)
+
+    # Staging
+
+    def _stage_of(self, path: str) -> str:
+        """Neither a rename nor a hard link crosses a mount, so each has a staging folder."""
+        return posixpath.join(max(self._base, self._files.mount_of(path).destination, key=len), self._stage_name)
+
+    def _staged(self, path: str) -> str:
+        return posixpath.join(self._stage_of(path), "new", posixpath.relpath(path, self._base))
+
+    def _header(self, path: str, name: str, link_to: str = "") -> tarfile.TarInfo:
+        """The header of the item for ``path`` under another name; with ``link_to`` as a hard link."""
+        header = copy.copy(self._items[path].header)
+        header.name = posixpath.relpath(name, self._base)
+        if link_to:
+            header.type, header.size, header.linkname = tarfile.LNKTYPE, 0, posixpath.relpath(link_to, self._base)
+        return header
+
+    def _with_data(self, rename: Callable[[str], str]) -> Iterator[tuple[tarfile.TarInfo, Item | None]]:
+        sent: set[str] = set()
+        for path in self._paths:
+            item = self._items[path]
+            original = self._place(item.header.linkname) if item.header.islnk() else ""
+            linked = original in sent and self._stage_of(original) == self._stage_of(path)
+            header = self._header(path, rename(path), rename(original) if linked else "")
+            if original and not linked:
+                header.type, header.linkname = tarfile.REGTYPE, ""
+            sent.add(path)
+            yield header, item
+
+    async def _send(self, entries: Iterable[tuple[tarfile.TarInfo, Item | None]]) -> None:
+        files = self._files
+        try:
+            await files.engine.write_files(
+                files.container.id, self._base, lambda out: pack(out, entries, self._progress)
+            )
+        except ApiError as error:
+            raise _explained(files, self._base, error) from error
+
+    async def _stage(self) -> None:
+        self._stages = {self._stage_of(path) for path in self._paths}
+        folders = [tarfile.TarInfo(posixpath.relpath(stage, self._base)) for stage in self._stages]
+        for header in folders:
+            header.type, header.mode = tarfile.DIRTYPE, 0o700
+        if folders:
+            await self._send((*((header, None) for header in folders), *self._with_data(self._staged)))
+
+    # Putting it in place
+
+    async def _commit(self) -> bool:
+        """Puts what is staged in place. ``False``, and nothing has changed, on a file system without hard links."""
+        if not self._stages or (not self._merge and await self._rename()):
+            return True
+        paths = self._paths
+        regular = [path for path in paths if self._items[path].kind == FILE]
+        # The engine removes the old file before it links the new one, so linking is tried beforehand.
+        samples = {self._stage_of(path): path for path in regular}
+        try:
+            await self._send((self._header(p, f"{stage}/link", self._staged(p)), None) for stage, p in samples.items())
+        except ApiError as error:
+            if any(cause in error.original.lower() for cause in ("not permitted", "not supported", "not implemented")):
+                return False
+            raise
+        before, stages = self._state, self._stages
+        if self._replaced:
+            self._stages = set()  # from here on they may hold the only complete files
+            kept = listing([f"{stage}/new" for stage in sorted(stages)])
+            self._state = f"{before} Old files may be replaced or missing; the complete copy is kept in {kept}.".strip()
+        else:
+            self._state = f"{before} A part of it may be in {self._path}.".strip()
+        try:
+            links = {path: self._staged(path) for path in regular}
+            await self._send((self._header(path, path, links.get(path, "")), None) for path in paths)
+        except ApiError as error:
+            if len(paths) == 1 and any(cause in error.original.lower() for cause in ("unlinkat", "remove ")):
+                self._state, self._stages = before, stages  # the old file could not even be removed
+            raise
+        self._stages = stages
+        return True
+
+    async def _rename(self) -> bool:
+        """Tries the image's ``mv``: a running program then sees the old file or the new one, and never none."""
+        files, path, staged = self._files, self._path, self._staged(self._path)
+        kind = self._items[path].kind
+        self._state = f"It is unknown whether {path} is the old one or the complete copy."
+        try:
+            code, _, errors = await files.run("mv", "-fT" if kind == FOLDER else "-f", staged, path)
+        except ApiError:
+            code, errors = 126, ""  # it has stopped meanwhile
+        if code == 0:
+            return True
+        self._state = ""
+        if code == 1 and "no such file" in errors.lower() and await files.stat(staged) is not None:
+            raise BackendError(f"The container has mounted something over {self._base}, which the engine cannot reach.")
+        if (old := kind_at(await files.stat(path))) and not old == kind == FILE:
+            raise not_replaced(path, old, kind)
+        return False
+
+    async def _write_directly(self) -> None:
+        """The last resort, and what ``docker cp`` always does."""
+        await self._clean_up()
+        if (task := asyncio.current_task()) is not None and task.cancelling():
+            raise asyncio.CancelledError  # it was deferred for a step that has changed nothing
+        self._progress.done = 0
+        if self._replaced:
+            risk = (
+                "This file system has no hard links, so they are written in place: a failure or cancel destroys them."
+            )
+            await self._confirm(Overwrite(tuple(self._replaced), risk))
+        lost = f"The old contents of {listing(self._replaced)} may be lost. " if self._replaced else ""
+        self._state = f"{self._state} {lost}{self._path} may be incomplete.".strip()
+        await self._send(self._with_data(lambda path: path))
+
+    # Cleaning up
+
+    async def _clean_up(self) -> str:
+        """Removes the staging folders; returns a sentence about those that may be left."""
+
+        async def remove_all() -> None:
+            async with asyncio.timeout(_CLEANUP_TIMEOUT):
+                for stage in sorted(self._stages):
+                    if await self._remove(stage):
+                        self._stages.remove(stage)
+
+        with contextlib.suppress(BackendError, TimeoutError, asyncio.CancelledError):
+            await _finish(remove_all())
+        return (
+            f"A staging folder may be left in the container: {listing(sorted(self._stages))}." if self._stages else ""
+        )
+
+    async def _remove(self, stage: str) -> bool:
+        files = self._files
+        with contextlib.suppress(ApiError):
+            await files.run("rm", "-rf", stage)
+        if await files.stat(stage) is None:
+            return True
+        # The API has no call that removes. But the engine clears the place of an entry before it creates it, and a
+        # hard link to nothing cannot be created.
+        folder, name = posixpath.split(stage)
+        header = tarfile.TarInfo(name)
+        header.type, header.linkname = tarfile.LNKTYPE, f"{name}.none"
+        with contextlib.suppress(ApiError):
+            await files.engine.write_files(
+                files.container.id, folder, lambda out: pack(out, [(header, None)], Progress()), over_folders=True
+            )
+        return await files.stat(stage) is None
+
+
+class _Damaged(BackendError):
+    """A write in place failed; the text says what became of the old contents."""
+
+
+@dataclass(frozen=True, slots=True)
+class _InPlace:
+    """A file that is mounted by itself: it cannot be replaced, only written to, and only by a program."""
+
+    files: ContainerFiles
+    path: str
+    user: str
+
+    @classmethod
+    async def open(cls, files: ContainerFiles, path: str) -> _InPlace:
+        """Finds a user who may write it: root without capabilities may not write the files of others."""
+        owner = await files.read(path, lambda stream: _read_file(stream, lambda member, _: member.uid))
+        for user in dict.fromkeys(("0", str(owner), files.user or "0")):
+            code, _, errors = await files.run("dd", "if=/dev/null", f"of={path}", "conv=notrunc", user=user)
+            if code == 0:
+                return cls(files, path, user)
+        reason = errors if code < 126 else "the image has no dd" if files.running else "the container is not running"
+        raise BackendError(
+            f"{path} is mounted by itself, and cannot be written: {reason}. Nothing was copied.",
+            hint="A config, or the file on the node, changes it.",
+        )
+
+    async def write(self, item: Item, progress: Progress) -> None:
+        """Saves the old contents on this machine, writes the new ones, and restores the old ones after a failure."""
+        with tempfile.NamedTemporaryFile(prefix=f"{posixpath.basename(self.path)[:50]}.", delete=False) as old:
+            keep = False
+            try:
+                await self._read(lambda data: (shutil.copyfileobj(data, old), old.flush()))
+                with item.open() as source:
+                    keep = True
+                    outcome = f"{self.path} may be damaged; its old contents are saved in {old.name} on this machine."
+                    writing = asyncio.ensure_future(self._overwrite(source, progress))
+                    try:
+                        intact = await asyncio.shield(writing)
+                    except (BackendError, OSError, asyncio.CancelledError) as error:
+                        source.seek(0, os.SEEK_END)  # ends the input: the old contents must not race with its rest
+                        with contextlib.suppress(BackendError, OSError, asyncio.CancelledError):
+                            await asyncio.gather(writing, return_exceptions=True)
+                            old.seek(0)
+                            if await self._overwrite(cast(BinaryIO, old), Progress()):
+                                keep, outcome = False, f"The old contents of {self.path} were written back."
+                        if isinstance(error, asyncio.CancelledError):
+                            raise asyncio.CancelledError(outcome) from error
+                        raise _Damaged(f"{error} {outcome}") from error
+                if not intact:  # writing back would destroy what the other one wrote
+                    raise _Damaged(f"Something else has written the file at the same time. {outcome}")
+                keep = False
+            finally:
+                if not keep:
+                    os.unlink(old.name)
+
+    async def _read(self, consume: Callable[[IO[bytes]], _T]) -> _T:
+        return await self.files.read(self.path, lambda stream: _read_file(stream, lambda _, data: consume(data)))
+
+    async def _overwrite(self, source: BinaryIO, progress: Progress) -> bool:
+        """Returns whether the file reads back as it was sent."""
+        counted = cast(BinaryIO, Counting(source, progress))
+        code, _, errors = await self.files.run("dd", f"of={self.path}", "bs=65536", user=self.user, stdin=counted)
+        if code:
+            reason = errors.splitlines()[0] if errors else f"dd ended with exit code {code}"
+            raise BackendError(f"Writing in place failed: {reason}.")
+        source.seek(0)
+        return await self._read(_digest) == await asyncio.to_thread(_digest, source)
+
+
+def _read_file(stream: BinaryIO, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
+    with tarfile.open(fileobj=stream, mode="r|") as tar:
+        member = tar.next()
+        data = tar.extractfile(member) if member is not None and member.isreg() else None
+        if member is None or data is None:
+            raise BackendError("The target is no longer a file.")
+        return consume(member, data)
+
+
+def _digest(source: IO[bytes]) -> bytes:
+    digest = hashlib.sha256()
+    while data := source.read(65536):
+        digest.update(data)
+    return digest.digest()
+
+
+async def _finish(work: Coroutine[None, None, _T]) -> _T:
+    """Runs a short step to its end although it is cancelled once; a second cancel ends it."""
+    task = asyncio.ensure_future(work)
+    try:
+        return await asyncio.shield(task)
+    except asyncio.CancelledError:
+        return await task
+
+
+def local_failure(error: OSError) -> str:
+    """Describes an error of this machine as a sentence."""
+    return f"{f'{error.filename}: ' if error.filename else ''}{error.strerror or error}."
+
+
+def _read_only(files: ContainerFiles, folder: str) -> ApiError:
+    volumes = [path for path, mount in files.mounts.items() if mount.type == "volume" and not mount.read_only]
+    hint = f"Its volumes take files: {listing(volumes)}." if volumes else "It has no volume that takes files."
+    return ApiError(f"{folder} is read-only in this container.", status=403, hint=hint)
+
+
+def _explained(files: ContainerFiles, folder: str, error: ApiError) -> ApiError:
+    """Says which way works where a place cannot be written to."""
+    text, status = error.original.lower(), error.status
+    if "read-only" in text or "read only" in text:
+        explained = _read_only(files, folder)
+    elif "no space left" in text or "quota exceeded" in text:
+        explained = ApiError(f"The disk below {folder} is full.", status=status)
+    elif "resource busy" in text:
+        hint = "A config or secret is changed by a new version of it."
+        explained = ApiError("The target is mounted by itself, and cannot be replaced.", status=status, hint=hint)
+    elif isinstance(error, NotFound) and "could not find the file" in text:
+        explained = NotFound(f"There is no folder {folder} in the container.", status=404)
+    else:
+        explained = ApiError(f"{str(error).rstrip('.')}.", status=status, hint=error.hint)
+    explained.original = error.original
+    return explained

@@ -1,0 +1,268 @@
+"""Copies on real engines, old and current: beside ``docker cp``, and where they could destroy something."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import tempfile
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+
+from backends.api import Interest
+from backends.cluster import EngineCluster
+from backends.errors import BackendError, Conflict
+from backends.files.copying import copy_in
+from backends.files.editing import read_content, read_for_editing, write_content
+from backends.files.folder import list_folder
+from backends.files.tree import Progress
+from backends.model import Container, Kind
+from tests.contract.conftest import connectable
+from tests.lab.images import BOX, DISTROLESS
+from tests.lab.lab import Lab
+from tests.lab.node import CommandError, LabNode
+from tui.cli import UsageError
+from tui.headless import cp
+from tui.headless.arguments import Arguments
+from tui.headless.settle import ConnectedCluster
+
+pytestmark = pytest.mark.lab
+#: All containers share a volume of 2 MB at /data. ``box`` has the files of the comparisons, and is their witness.
+_CONTAINERS = {
+    "box": ("run", "-d", "--tmpfs=/mem", "-v", "copy-inner:/data/site/inner"),
+    "hardened": ("run", "-d", "--cap-drop=ALL", "--user=1000:1001", "--tmpfs=/mem:uid=1000,mode=700"),
+    "bare": ("run", "-d", "--tmpfs=/mem"),
+    "stopped": ("create",),
+}
+_SOURCES = (
+    "mkdir -p dir/sub; echo a >dir/a; echo b >dir/sub/b; ln dir/a dir/hard; ln -s a dir/soft; echo f >file; "
+    "chmod 640 file; chmod 750 dir/sub; chown 12:13 file; ln -s dir dirlink; ln -s file filelink"
+)
+_TARGETS = (
+    "mkdir -p full/sub empty; echo old >full/a; echo kept >full/sub/kept; echo old >old; "
+    "ln -s old oldlink; ln -s empty emptylink; ln -s none dead"
+)
+
+
+@dataclass
+class Bench:
+    node: LabNode
+    cluster: EngineCluster
+
+    def sh(self, script: str, name: str = "box") -> str:
+        return self.node.docker("exec", f"copy-{name}", "sh", "-ec", script)
+
+    def container(self, name: str) -> Container:
+        return next(c for c in self.cluster.snapshot.containers.values() if c.name == f"copy-{name}")
+
+    async def cp(self, *words: str, yes: bool = False) -> None:
+        given = Arguments("cp", follow_link="-L" in words, archive="-a" in words, yes=yes)
+        assert (
+            await cp.run(ConnectedCluster(self.cluster, "lab", False, demo=True), replace(given, words=words[-2:])) == 0
+        )
+
+
+@pytest.fixture(scope="module", params=["manager1", "worker1"])
+def node(lab: Lab, request: pytest.FixtureRequest) -> Iterator[LabNode]:
+    node = lab.nodes[request.param]
+    try:
+        node.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=2m", "copy-small")
+        for name, words in _CONTAINERS.items():
+            image = (DISTROLESS,) if name == "bare" else (BOX, "sleep", "999")
+            node.docker(*words, f"--name=copy-{name}", "--network=none", "-v", "copy-small:/data", *image)
+        node.docker("exec", "copy-box", "sh", "-c", "echo precious >/data/mounted; chown 1000 /data/mounted")
+        bind = "/var/lib/docker/volumes/copy-small/_data/mounted:/etc/app.conf"
+        node.docker(
+            "run", "-d", "--name=copy-mounted", "--network=none", "--cap-drop=ALL", "-v", bind, BOX, "sleep", "999"
+        )
+        yield node
+    finally:
+        node.docker("rm", "-f", *(f"copy-{name}" for name in (*_CONTAINERS, "mounted")))
+        node.docker("volume", "rm", "-f", "copy-small", "copy-inner")
+
+
+@pytest.fixture
+async def bench(node: LabNode) -> AsyncIterator[Bench]:
+    cluster = EngineCluster(connectable(str(node.socket)), interest=Interest(kinds=frozenset({Kind.CONTAINER})))
+    await cluster.start()
+    try:
+        async with asyncio.timeout(60):
+            while Kind.CONTAINER not in cluster.snapshot.listed:
+                await asyncio.sleep(0.01)
+        yield Bench(node, cluster)
+    finally:
+        await cluster.aclose()
+
+
+def shell(script: str) -> str:
+    return subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=True).stdout
+
+
+#: Options, source, target.
+_CASES = [
+    ("", "file", "old"),
+    ("", "file", "empty"),
+    ("", "file", "new/"),
+    ("", "file", "oldlink"),
+    ("", "file", "emptylink"),
+    ("", "file", "dead"),
+    ("", "file/", "new"),
+    ("", "dir", "new/"),
+    ("", "dir/", "empty"),
+    ("", "dir", "old"),
+    ("", "dir/.", "new"),
+    ("", "dir/.", "full"),
+    ("", "dirlink", "empty"),
+    ("", "dirlink/", "empty"),
+    ("", "dirlink/.", "emptylink"),
+    ("-L", "dirlink", "empty"),
+    ("-L", "filelink", "empty"),
+    ("-a", "file", "new"),
+]
+
+
+@pytest.mark.parametrize("into", [True, False])
+async def test_paths_mean_what_they_mean_to_docker_cp(bench: Bench, tmp_path: Path, into: bool) -> None:
+    here, there = str(tmp_path), f"/tmp/{into}"
+    at_source, at_target = (shell, bench.sh) if into else (bench.sh, shell)
+    sources, targets = (here, there) if into else (there, here)
+    at_source(f"mkdir -p {sources}; cd {sources}; {_SOURCES}")
+    at_target(
+        f"for n in $(seq 0 {len(_CASES)}); do for who in ours docker; do "
+        f"mkdir -p {targets}/$who/$n; cd {targets}/$who/$n; {_TARGETS}; done; done"
+    )
+    # WHEN both copy each case into a folder of their own
+    for number, (option, source, target) in enumerate(_CASES):
+        succeeded = {}
+        for who in ("docker", "ours"):
+            words = [f"{sources}/{source}", f"{targets}/{who}/{number}/{target}"]
+            words[into] = f"copy-box:{words[into]}"
+            try:
+                if who == "ours":
+                    await bench.cp(*option.split(), *words)
+                else:
+                    bench.node.docker("cp", *option.split(), *words)
+                succeeded[who] = True
+            except (BackendError, CommandError):
+                succeeded[who] = False
+        assert succeeded["ours"] == succeeded["docker"], _CASES[number]
+    # THEN names, kinds, modes, links and contents are the same, and with -a the owners
+    describe = (
+        "find . -type d | sort; find . -type l | sort | xargs stat -c %N; find . -type f | sort | xargs grep .; "
+        f"find . -type f | sort | xargs stat -c '%n %a %h'; stat -c %u:%g {len(_CASES) - 1}/new"
+    )
+    ours, dockers = (at_target(f"cd {targets}/{who}; {describe}").splitlines() for who in ("ours", "docker"))
+    assert ours == dockers
+
+
+@pytest.mark.parametrize("name", _CONTAINERS)
+async def test_the_old_file_survives_a_full_disk_and_nothing_is_left(bench: Bench, tmp_path: Path, name: str) -> None:
+    bench.sh(f"mkdir /data/{name}; cd /data/{name}; echo precious >db; chown -R 1000 .; chmod 700 .")
+    state, target = f"cd /data/{name}; ls -A; cat db", f"copy-{name}:/data/{name}/db"
+    (tmp_path / "big").write_bytes(b"x" * 3_000_000)
+    with pytest.raises(BackendError, match=r"is full\. Nothing was copied\.$"):
+        await bench.cp(str(tmp_path / "big"), target)
+    assert bench.sh(state) == "db\nprecious\n"
+    # WHEN two copies that fit go to the same path at once THEN both succeed, and one of them is there
+    for letter in "ab":
+        (tmp_path / letter).write_text(letter * 300_000)
+    await asyncio.gather(*(bench.cp(str(tmp_path / letter), target) for letter in "ab"))
+    assert bench.sh(state) in [f"db\n{letter * 300_000}" for letter in "ab"]
+    bench.sh(f"rm -r /data/{name}")
+
+
+async def test_a_hardened_container_takes_folders_edits_and_owners(bench: Bench, tmp_path: Path) -> None:
+    shell(f"cd {tmp_path}; {_SOURCES}; chmod 555 dir/sub")
+    bench.sh("mkdir -m 700 /data/own; chown 1000 /data/own")
+    await bench.cp("-a", str(tmp_path / "dir"), "copy-hardened:/data/own")
+    box = bench.container("hardened")
+    await write_content(bench.cluster, box, await read_content(bench.cluster, box, "/data/own/dir/soft"), b"edited\n")
+    await bench.cp(str(tmp_path / "file"), "copy-hardened:/etc/hosts")
+    shown = bench.sh(
+        "cd /data/own; ls -A . dir; stat -c '%u:%g %a' dir/sub dir/a; cat dir/soft /etc/hosts; "
+        "ls -A /etc | grep -c part || :",
+        "hardened",
+    )
+    assert " ".join(shown.split()) == ".: dir dir: a hard soft sub 1000:1001 555 1000:1001 644 edited f 0"
+
+
+async def test_a_merge_crosses_mounts_and_replaces_files_only(bench: Bench, tmp_path: Path) -> None:
+    shell(f"cd {tmp_path}; mkdir inner; for n in $(seq 12) inner/a z; do echo new >$n; done")
+    bench.sh("cd /data/site; echo old >1; echo old >inner/a; ln -s 1 z; mkfifo /data/pipe")
+    with pytest.raises(Conflict, match="/data/site/z is there already: a link"):
+        await bench.cp(f"{tmp_path}/.", "copy-box:/data/site")
+    with pytest.raises(Conflict, match="/data/pipe is there already: a device, pipe"):
+        await bench.cp(f"{tmp_path}/z", "copy-box:/data/pipe")
+    assert bench.sh("cd /data/site; cat 1 inner/a; ls -A; rm z").split() == ["old", "old", "1", "inner", "z"]
+    await bench.cp(f"{tmp_path}/.", "copy-box:/data/site")
+    assert bench.sh("cd /data/site; cat 1 12 inner/a; find . -name '.?*'").split() == ["new"] * 3
+
+
+async def test_a_mounted_file_is_written_in_place_after_a_yes_and_restored(
+    bench: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "saved").mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "saved"))
+    source, target = tmp_path / "new", "copy-mounted:/etc/app.conf"
+    source.write_bytes(b"x" * 30_000_000)
+    with pytest.raises(UsageError, match=r"can only be written in place.* use --yes"):
+        await bench.cp(str(source), target)
+    # WHEN the disk runs full THEN the old contents are back
+    with pytest.raises(BackendError, match=r"No space left on device\. The old contents .* were written back\.$"):
+        await bench.cp(str(source), target, yes=True)
+    assert bench.sh("cat /data/mounted") == "precious\n"
+
+    # WHEN it is cancelled after its first bytes THEN too
+    async def agree(_: object) -> None:
+        pass
+
+    progress = Progress()
+    task = asyncio.create_task(
+        copy_in(bench.cluster, bench.container("mounted"), str(source), "/etc/app.conf", progress, agree)
+    )
+    while not progress.done and not task.done():
+        await asyncio.sleep(0)
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError, match="were written back"):
+        await task
+    assert bench.sh("cat /data/mounted") == "precious\n"
+    source.write_text("new\n")
+    await bench.cp(str(source), target, yes=True)
+    assert bench.sh("cat /data/mounted") == "new\n"
+    assert not os.listdir(tmp_path / "saved")
+
+
+async def test_tmpfs_is_read_by_the_container_or_refused(
+    bench: Bench, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    bench.sh("mkdir /mem/sub; echo data >/mem/sub/-a; ln -s sub/-a /mem/link", "hardened")
+    await bench.cp("copy-hardened:/mem", str(tmp_path))
+    await bench.cp("-L", "copy-hardened:/mem/link", str(tmp_path))
+    assert (tmp_path / "mem/sub/-a").read_text() == (tmp_path / "link").read_text() == "data\n"
+    # THEN a link into it does not hide that, and its folders are listed
+    bench.sh("mkdir /mem/sub; echo data >/mem/sub/a; ln -s /mem /data/via")
+    await bench.cp("copy-box:/data/via/sub/a", str(tmp_path))
+    assert (tmp_path / "a").read_text() == "data\n"
+    box = bench.container("box")
+    assert [entry.name for entry in (await list_folder(bench.cluster, box, "/mem/sub")).entries] == ["a"]
+    for words in (("copy-bare:/mem", str(tmp_path / "none")), (str(tmp_path / "a"), "copy-box:/data/via/")):
+        with pytest.raises(BackendError, match="/mem is kept in memory"):
+            await bench.cp(*words)
+    with pytest.raises(BackendError, match="/mem is kept in memory"):
+        await read_for_editing(bench.cluster, box, "/mem/sub/a")
+    with pytest.raises(BackendError, match="/proc is generated by the kernel"):
+        await bench.cp("copy-box:/proc/1/status", str(tmp_path))
+    # THEN a folder above it says what it lacks
+    await bench.cp("copy-bare:/", str(tmp_path))
+    assert "left out: /mem is kept in memory" in capsys.readouterr().err
+
+
+async def test_a_name_that_is_not_utf8_goes_there_and_back(bench: Bench, tmp_path: Path) -> None:
+    name = os.fsdecode(b"caf\xe9.txt")
+    (tmp_path / name).write_text("x")
+    await bench.cp(str(tmp_path / name), "copy-box:/tmp")
+    await bench.cp(f"copy-box:/tmp/{name}", str(tmp_path / "back"))
+    assert (tmp_path / "back").read_text() == "x"

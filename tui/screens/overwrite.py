@@ -1,0 +1,80 @@
+"""The question before files of a container are overwritten."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from backends.files.writing import Confirm, Declined, Overwrite
+from tui.screens.box import Button, Content
+from tui.screens.change.plan_box import TypedWord
+from tui.screens.protocol import ScreenUi
+from tui.tables.spec import Moment
+from tui.text.fit import wrap
+from tui.text.span import BLANK, Line
+
+
+def confirm_on(screen: ScreenUi, name: str) -> Confirm:
+    """Asks where a file is written in place, and in production before any overwrite."""
+    production = screen.session.mark == "production"
+
+    async def confirm(overwrite: Overwrite) -> None:
+        if not production and not overwrite.risk:
+            return
+        if not await screen.asking.confirmed(
+            lambda answer: OverwriteQuestion(screen, overwrite, name, production, answer)
+        ):
+            raise Declined("The overwrite was not confirmed.")
+
+    return confirm
+
+
+class OverwriteQuestion(Content):
+    """Cancel has the focus; in production the container's name is typed first."""
+
+    docked = False
+    tone = "warn"
+    does = "overwrites"
+
+    def __init__(
+        self, screen: ScreenUi, overwrite: Overwrite, name: str, production: bool, answer: Callable[[bool], None]
+    ) -> None:
+        super().__init__()
+        self._screen, self._overwrite, self._name, self._answer = screen, overwrite, name, answer
+        self._typed = TypedWord(name, "PRODUCTION") if production else None
+        self.fields = 1 if production else 0
+
+    def title(self) -> str:
+        return "Overwrite in place" if self._overwrite.risk else "Overwrite"
+
+    def note(self) -> str:
+        return "nothing has been changed yet"
+
+    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
+        return [((row, ""),) for text in self._overwrite.sentences(self._name) for row in wrap(text, cells)]
+
+    def foot(self, moment: Moment, cells: int) -> Sequence[Line]:
+        return (BLANK, self._typed.row(self.at == 0)) if self._typed is not None else ()
+
+    def buttons(self) -> Sequence[Button]:
+        ready = self._typed is None or self._typed.is_typed
+        return (Button("Cancel", "cancel"), Button("Overwrite", "go") if ready else Button("(Overwrite)", "closed"))
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("esc", "cancels"), *((("enter", self.does),) if self.at < self.fields else ()))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if self._typed is None or self.at > 0:
+            return False
+        if key == "enter":
+            self.chosen(self.buttons()[1].act)
+        else:
+            self._typed.press(key, character)
+        return True
+
+    def chosen(self, act: str) -> None:
+        if act == "closed":
+            self._screen.hint(f"type {self._name} first")
+            self.at = 0
+            return
+        self._screen.box.close()
+        self._answer(act == "go")
