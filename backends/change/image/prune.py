@@ -51,7 +51,7 @@ def _keys(reference: str) -> set[str]:
     """Tag and digest of a reference. A digest is the same in every repository, and the ID in the containerd store."""
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
-    return {name, hexadecimal[1][:12] if hexadecimal else digest} - {"", repository(name)}
+    return {name if name != repository(name) else "", hexadecimal[1][:12] if hexadecimal else digest} - {""}
 
 
 def needed(image: Image, specs: ServiceImages) -> str:

@@ -81,7 +81,7 @@ def held_by(thing: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
         task = snapshot.tasks.get(box.task_id)
         unnamed = box.name.rpartition(".")[0] if box.task_id else box.name
         name = index.task_name(task) if task is not None else unnamed
-        (running if box.state in RUNNING else stopped).append(name)
+        (running if box.state in RUNNING else stopped).append(name or box.id[:12])
     return listing(running), listing(stopped)
 
 

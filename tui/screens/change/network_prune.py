@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from backends.change.cli.flag_error import BadCommand
 from backends.change.network.prune import Goes, pruning
 from backends.change.network.requests import NetworkRemove
 from backends.change.network.users import name_of
+from backends.change.pruning import default_matcher
 from backends.change.run.outcome import OutcomeState
 from backends.errors import BackendError, ReadOnly
 from backends.model import Snapshot
@@ -35,11 +37,15 @@ async def open_prune(screen: ScreenUi, label: str = "") -> None:
     screen.hint("checking which networks are in use")
     try:
         found = await survey(screen.cluster)
+        box = PruneBox(screen, found, label)
+    except BadCommand as refused:
+        screen.say(f"{refused.errors[0].sentence}.", bad=True)
+        return
     except BackendError as error:
         screen.say(f"{error} {error.hint}".strip(), bad=True)
         return
     screen.hint("")
-    screen.asking.offer(PruneBox(screen, found, label))
+    screen.asking.offer(box)
 
 
 @dataclass(slots=True)
@@ -61,6 +67,7 @@ class PruneBox(Content):
         super().__init__()
         self._screen, self._found = screen, found
         self._age, self._label = 0.0, label
+        self._allowed = default_matcher(found.snapshot)
         self._typing_label = False
         self._edit = LineEdit.of(label)
         self._typed = TypedWord("prune", "PRODUCTION") if screen.session.mark == "production" else None
@@ -80,6 +87,7 @@ class PruneBox(Content):
             now=screen.session.clock(),
             older=self._age,
             label=self._label,
+            allowed=self._allowed,
         )
         self._row = max(0, min(self._row, len(self._pruning.goes) - 1))
 

@@ -1,0 +1,246 @@
+"""Prunes keep what docker keeps; ``rmi`` promises only what happens; names are checked again before they go."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace as changed
+
+from backends.change.cli.flag_error import FlagError
+from backends.change.cli.surroundings import Surroundings
+from backends.change.image.removal import can_be_pulled, image_removal
+from backends.change.network.prune import pruning
+from backends.change.plan import Plan, plan, preview
+from backends.change.pruning import default_matcher
+from backends.change.run.identity import Identities
+from backends.errors import ApiError, TimedOut
+from backends.model import Container, ContainerMount, Image, Kind, Network, Service, Snapshot, Volume
+from backends.model.swarm import ClockOffset
+from backends.wire import storage
+from tests.unit.change.planned import planned, request_of, undo_line
+from tests.unit.change.scripted import Scripted
+from tests.unit.change.support import StandIn
+from tests.unit.change.world import NOW, by_id, world
+
+A, B, C, D = (f"sha256:{letter * 64}" for letter in "abcd")
+
+
+def image(id: str, *tags: str, **more: Any) -> Image:
+    return Image(image_id=id, node_id="mgr", tags=tags, **{"size": 100 << 20, **more})
+
+
+def node_with(*things: Image | Volume | Container | Network | Service, **engine: Any) -> Snapshot:
+    """The manager with only these objects; ``engine`` changes its info."""
+    base = world()
+    assert base.engine is not None
+    kinds: dict[str, Any] = {
+        f"{kind.__name__.lower()}s": by_id(*(thing for thing in things if isinstance(thing, kind)))
+        for kind in (Image, Volume, Container, Network, Service)
+    }
+    listed = {(kind, "mgr"): NOW for kind in (Kind.IMAGE, Kind.VOLUME)}
+    return replace(base, engine=changed(base.engine, **engine), listed_on=listed, **kinds)
+
+
+def deletes(found: Plan | tuple[FlagError, ...]) -> list[str]:
+    assert isinstance(found, Plan), found
+    return [step.path.split("/", 2)[2] for step in found.steps]
+
+
+def with_config(line: str, snapshot: Snapshot, folder: Path, *filters: str) -> Plan | tuple[FlagError, ...]:
+    (folder / "config.json").write_text(json.dumps({"pruneFilters": filters}))
+    around = Surroundings(environ={"DOCKER_CONFIG": str(folder)})
+    return asyncio.run(plan(request_of(line), snapshot, StandIn(), around=around))
+
+
+@pytest.mark.parametrize(
+    ("line", "error"),
+    [
+        ("volume prune -af --filter lable=tmp=1", "invalid filter 'lable'"),
+        ("container prune -f --filter name=p_ci", "invalid filter 'name'"),
+        ("image prune -af --filter reference=distroless", "invalid filter 'reference'"),
+        ("network prune --filter driver=bridge", "invalid filter 'driver'"),
+        ("builder prune --filter untill=1h", "invalid filter 'untill'"),
+        ("network prune --filter =x", "invalid filter ''"),
+        ("volume prune --filter until=1h", "invalid filter 'until'"),
+        ("volume prune --filter all=yes", "invalid filter 'all=yes'"),
+        ("volume prune -a --filter all=1", "conflicting options"),
+        ("image prune -a --filter dangling=true", "invalid filter 'dangling=true'"),
+        ("container prune --filter until=1h --filter until=2h", "more than one until"),
+        ("container prune --filter until=7d", "failed to parse"),
+        ("container prune --filter until=", "failed to parse"),
+        ("container prune --filter until=2023-02-30", "failed to parse"),
+    ],
+)
+def test_a_filter_that_the_engine_refuses_is_refused(line: str, error: str, tmp_path: Path) -> None:
+    snapshot = node_with(image(A), Volume(name="v", node_id="mgr"), api_version="1.51")
+    refused = with_config(line, snapshot, tmp_path)
+    assert isinstance(refused, tuple)
+    assert refused[0].sentence.startswith(error)
+    assert preview(request_of(line), snapshot).errors[0].sentence.startswith(error)
+
+
+@pytest.mark.parametrize(
+    ("until", "engine", "goes"),
+    [
+        ("30m", {}, True),
+        ("30m", {"clock": ClockOffset(ahead=-3000.0, error=0.1, at=NOW)}, False),
+        ("2023-11-14T22", {}, True),
+        ("2023-11-14T22", {"utc_offset": 7200.0}, False),
+        ("2023-11-14T22:00Z", {"utc_offset": 7200.0}, True),
+        ("2023-11-14T22:00:00.5+02:00", {}, False),
+        ("2023-11-15Z", {}, True),
+        ("1699996400.5", {}, False),  # it was created within that second
+        ("0", {}, False),
+    ],
+)
+def test_until_is_read_on_the_engines_clock(until: str, engine: dict[str, Any], goes: bool) -> None:
+    # GIVEN a container of 2023-11-14T21:13:20Z, an hour ago, and one of unknown age
+    boxes = Container(id="old", node_id="mgr", created=NOW - 3600), Container(id="unknown", node_id="mgr")
+    found = planned(f"container prune --filter until={until}", node_with(*boxes, **engine))
+    assert deletes(found) == (["old"] if goes else [])
+
+
+def test_the_filters_of_dockers_configuration_apply(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    snapshot = node_with(
+        Volume(name="kept", node_id="mgr", labels={"keep": "1"}),
+        Volume(name="spare", node_id="mgr"),
+        Network(id="kept", name="kept", node_id="mgr", labels={"keep": ""}),
+        Network(id="config", name="config", node_id="mgr", config_only=True),
+        Network(id="spare", name="spare", node_id="mgr"),
+    )
+    found = with_config("volume prune -a", snapshot, tmp_path, "label!=keep", "no equals sign")
+    assert deletes(found) == ["spare"]
+    assert isinstance(found, Plan)
+    assert "label!=keep" in found.command
+    # AND the line wins over its opposite there
+    assert deletes(with_config("volume prune -a --filter label=keep", snapshot, tmp_path, "label!=keep")) == ["kept"]
+    # AND one that the engine refuses is named with its file
+    refused = with_config("volume prune -a", snapshot, tmp_path, "until=24h")
+    assert isinstance(refused, tuple)
+    assert str(tmp_path) in refused[0].sentence
+    # AND networks, also those of :prune, stay by it or because they are config-only
+    assert deletes(with_config("network prune", snapshot, tmp_path, "label!=keep")) == ["spare"]
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    box = pruning(snapshot, ["mgr"], now=NOW, allowed=default_matcher(snapshot))
+    assert [goes.network.name for goes in box.goes] == ["spare"]
+
+
+@pytest.mark.parametrize(
+    ("flags", "api", "goes"),
+    [("", "1.51", []), ("-a", "1.51", ["plain"]), ("--filter all=1", "1.51", ["plain"]), ("", "1.41", ["plain"])],
+)
+def test_only_plain_local_volumes_are_pruned(flags: str, api: str, goes: list[str]) -> None:
+    volumes = (
+        Volume(name="plain", node_id="mgr"),
+        Volume(name="nfs", node_id="mgr", options={"type": "nfs"}),
+        Volume(name="cluster", node_id="mgr", driver="csi", scope="global"),
+    )
+    assert deletes(planned(f"volume prune {flags}", node_with(*volumes, api_version=api))) == goes
+
+
+@pytest.mark.parametrize(
+    ("previous", "stored", "containerd"),
+    [
+        (f"app:1@{B}", image(A, digests=(f"app@{B}",)), False),
+        (f"docker.io/library/app:1@{A}", image(A, f"app:1@{A}", digests=(f"app@{A}",)), True),
+        (f"app:1@{A}", image(A), True),
+        ("docker.io/library/app", image(A, "app:latest"), False),
+        (A[7:19], image(A), False),
+    ],
+)
+def test_the_image_of_a_rollback_stays(previous: str, stored: Image, containerd: bool) -> None:
+    service = Service(id="s", name="web", image=f"app:2@{C}", previous_image=previous)
+    other = image(D, digests=(f"app@{D}",))
+    found = planned("image prune -a", node_with(service, stored, other, containerd_store=containerd))
+    assert deletes(found) == [D if containerd else f"app@{D}"]
+    assert f"Keeps {stored.name}: a rollback of web goes back to it." in found.lines
+
+
+def test_a_base_image_goes_after_its_children_or_keeps_its_name() -> None:
+    family = image(A, "base:1", size=900 << 20), image(C, "child:1", ancestors=(B, A))
+    assert deletes(planned("image prune -a", node_with(*family))) == ["child:1", "base:1"]
+    for box in (
+        Container(id="c", node_id="mgr", image_id=C),
+        Container(id="c", node_id="mgr", mounts=(ContainerMount(type="image", name="child:1"),)),
+    ):
+        found = planned("image prune -a", node_with(*family, box))
+        assert deletes(found) == []
+        assert "Keeps base:1: it is the base of child:1." in found.lines
+
+
+def test_the_containerd_store_reads_a_negated_label_its_own_way() -> None:
+    images = image(A), image(B, labels={"tier": "web"})
+    line = "image prune --filter label!=tier=db"
+    assert deletes(planned(line, node_with(*images))) == [A, B]
+    assert deletes(planned(line, node_with(*images, containerd_store=True))) == [f"{B}?noprune=1"]
+
+
+def test_intermediate_images_are_ancestors_and_go_with_their_last_child() -> None:
+    listing = [{"Id": A, "RepoTags": ["base:1"]}, {"Id": B, "ParentId": A}, {"Id": C, "ParentId": B}]
+    images = storage.images(json.dumps(listing).encode(), "mgr")
+    assert [(image.image_id, image.ancestors) for image in images] == [(A, ()), (C, (B, A))]
+    assert [image.image_id for image in image_removal([C], node_with(*images)).deleted] == [C, B]
+    assert [image.image_id for image in image_removal([C], node_with(*images), prune_parents=False).deleted] == [C]
+
+
+@pytest.mark.parametrize("containerd", [False, True])
+def test_rmi_promises_no_space_where_the_image_stays(containerd: bool) -> None:
+    box = Container(id="c", name="web", node_id="mgr", state="running", image_id=D)
+    images = image(A, "a:1", "b:1"), image(B, "base:1"), image(C, ancestors=(B,)), image(D, "used:1")
+    snapshot = node_with(*images, box, containerd_store=containerd)
+    by_id_ = planned(f"rmi {A[7:19]}", snapshot)
+    assert [error.sentence for error in by_id_.errors] == [f"{A[7:19]} has several names: a:1 and b:1."]
+    assert not by_id_.lines
+    for line in ("rmi base:1", "rmi --force used:1"):
+        found = planned(line, snapshot)
+        assert not found.errors
+        assert "no space is freed" in found.sentence
+        assert undo_line(found).startswith("docker tag ")
+    assert "Frees next to no space" in planned(f"rmi {C}", snapshot).sentence
+    assert "Frees at most 100 MiB" in planned(f"rmi --force {A}", snapshot).sentence
+
+
+@pytest.mark.parametrize(
+    ("stored", "undo"),
+    [
+        (image(A, "mine:1", digests=(f"mine@{A}",)), ""),
+        (image(A, f"app:1@{A}", digests=(f"app@{A}",)), f"docker pull app:1@{A}"),
+        (image(A, "alias:1", digests=(f"app@{B}",)), f"docker pull app@{B}"),
+        (image(A, "alias:1", "app:1", digests=(f"app@{B}",)), "docker pull app:1"),
+    ],
+)
+def test_a_pull_is_the_undo_only_on_evidence(stored: Image, undo: str) -> None:
+    snapshot = node_with(stored, containerd_store=stored.digests[0].endswith(A))
+    found = planned(f"rmi --force {A}", snapshot)
+    assert undo_line(found) == undo
+    assert can_be_pulled(stored, snapshot) == bool(undo) == ("may be in no registry" not in found.sentence)
+
+
+@pytest.mark.parametrize(
+    ("path", "current", "problem"),
+    [
+        ("/volumes/v", {"Driver": "local", "CreatedAt": "1970-01-01T00:00:05Z"}, ""),
+        ("/volumes/v", {"Driver": "local", "CreatedAt": "1970-01-01T00:00:06Z"}, "was created again"),
+        ("/volumes/new?force=1", {"Driver": "local"}, "was created after the plan"),
+        ("/volumes/v", TimedOut("No answer."), "could not be checked again"),
+        ("/images/a:1", {"Id": A, "RepoTags": ["a:1", "b:1"]}, ""),
+        ("/images/a:1", {"Id": B, "RepoTags": ["a:1"]}, "names another image"),
+        ("/images/a:1", {"Id": A, "RepoTags": ["a:1"]}, "has other tags"),
+        (f"/images/{B}", {"Id": B, "RepoTags": ["rescued:1"]}, "has other tags"),
+    ],
+)
+async def test_a_name_is_checked_again_before_it_is_removed(path: str, current: Any, problem: str) -> None:
+    engine = Scripted()
+    engine.reads["/"] = current
+    snapshot = node_with(Volume(name="v", node_id="mgr", created=5.0), image(A, "a:1", "b:1"), image(B))
+    if problem:
+        with pytest.raises(ApiError, match=problem):
+            await Identities(engine, snapshot).delete(path)
+    else:
+        await Identities(engine, snapshot).delete(path)
+    assert len(engine.sent) == (0 if problem else 1)
