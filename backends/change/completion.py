@@ -57,6 +57,7 @@ _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType
             "readonly": ("true", "false"),
             "bind-propagation": ("rprivate", "private", "rshared", "shared", "rslave", "slave"),
             "bind-recursive": ("enabled", "disabled", "writable", "readonly"),
+            "bind-create-src": ("true", "false"),
             "volume-nocopy": ("true", "false"),
         },
         "port": {"published": (), "target": (), "protocol": ("tcp", "udp", "sctp"), "mode": ("ingress", "host")},

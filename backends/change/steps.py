@@ -56,6 +56,8 @@ class ApiCall:
     """Stands for the ID of what it creates in the paths and bodies of later steps."""
     limit: float | None = None
     """Seconds that the engine may take for it, where that is more than usual."""
+    id_file: str = ""
+    """A new file on this machine that gets the ID of what it creates (``--cidfile``)."""
 
     @property
     def is_pull(self) -> bool:
@@ -197,9 +199,10 @@ class Recorder:
         may_lack: bool = False,
         makes: str = "",
         limit: float | None = None,
+        id_file: str = "",
     ) -> None:
         """Notes a write; it is sent when all is known."""
-        self.steps.append(ApiCall(method, path, body, dict(headers or {}), may_lack, makes, limit))
+        self.steps.append(ApiCall(method, path, body, dict(headers or {}), may_lack, makes, limit, id_file))
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
         """Notes the values that the last write replaces, for the plan and the way back."""

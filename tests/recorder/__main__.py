@@ -5,7 +5,10 @@
 ``python -m tests.recorder keep CASES.jsonl OUT.jsonl.gz``: adds those that do not differ to a recording in
 ``tests/unit/change/data``. For a new verb: add its lines to ``cases_other.py``, then
 ``python -m tests.recorder others | grep volume > CASES.jsonl`` and keep them in ``cli-tried.jsonl.gz``.
-``--docker PATH`` is the CLI (default ``docker``).
+``--docker PATH`` is the CLI; by default version 29, which ``tests/lab/packages.sh`` fetches.
+
+Where we differ from CLI 29 on purpose, ``cli-tried-28.jsonl.gz`` keeps what CLI 28.2.2 did; ``docs/decisions.md`` lists
+the cases.
 """
 
 from __future__ import annotations
@@ -18,6 +21,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from tests.lab.engines import cli_29
 from tests.recorder.cases import Row, combined, singles
 from tests.recorder.cases_other import others
 from tests.recorder.compare import difference
@@ -31,7 +35,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("command", choices=("singles", "combined", "others", "try", "keep"))
     parser.add_argument("words", nargs="*")
-    parser.add_argument("--docker", default="docker")
+    parser.add_argument("--docker", default=str(cli_29() or "docker"))
     given = parser.parse_args()
     if given.command in ("try", "keep"):
         rows = [json.loads(line) for line in Path(given.words[0]).read_text().splitlines()]

@@ -29,6 +29,8 @@ CREATE: Mapping[str, Sequence[str]] = {
     "limit-cpu": V["CPUS"],
     "limit-memory": V["SIZES"],
     "limit-pids": V["INTEGERS"],
+    "memory-swap": ["1g", "0", "x"],
+    "memory-swappiness": ["0", "60", "-1", "x"],
     "reserve-cpu": V["CPUS"],
     "reserve-memory": V["SIZES"],
     "generic-resource": V["GENERIC"],

@@ -92,15 +92,21 @@ RUN: Mapping[str, Sequence[str]] = {
     "blkio-weight": ["0", "500", "70000", "-1", "x"],
     **dict.fromkeys(("pids-limit", "cpu-shares", "cpu-period", "cpu-quota", "oom-score-adj"), ("0", "100", "-1", "x")),
     **dict.fromkeys(("cpu-rt-period", "cpu-rt-runtime"), ("100", "x")),
+    **dict.fromkeys(("cpu-count", "cpu-percent", "io-maxiops"), ("2", "x")),
+    "io-maxbandwidth": ["10m", "x"],
+    "cidfile": [""],
     "shm-size": ["64m", "0"],
     **dict.fromkeys(("cpuset-cpus", "cpuset-mems"), ("0-3", "")),
     **dict.fromkeys(
         (
             *("rm", "publish-all", "oom-kill-disable", "no-healthcheck", "privileged", "interactive", "tty", "init"),
-            *("read-only", "quiet"),
+            *("read-only", "quiet", "use-api-socket"),
         ),
         V["BOOLS"],
     ),
 }
 _WORDS = (["nginx"], ["nginx:1", "sh", "-c", "a b"], ["x/y@sha256:" + "a1" * 32], ["nginx", "-x"], [], ["NGINX"])
-RUNS = (("container run", RUN, _WORDS), ("container create", RUN, _WORDS))
+RUNS = (
+    ("container run", RUN, _WORDS),
+    ("container create", {**RUN, "attach": ["stdin", "STDOUT", "stderr", "x"]}, _WORDS),
+)

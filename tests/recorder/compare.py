@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 from typing import Any
+from urllib.parse import unquote
 
 from backends.change.container.run_compile import CREATED
 from backends.change.steps import Compiled
 from tests.recorder.record import stand_in
 from tests.recorder.state import FILES
-from tests.unit.change.support import SERVICE_ID, compiled, surroundings, unordered
+from tests.unit.change.support import SERVICE_ID, as_cli_29, compiled, surroundings, unordered
 
 
 def difference(row: dict[str, Any]) -> str:
@@ -23,18 +24,33 @@ def difference(row: dict[str, Any]) -> str:
         if "error" not in row:
             return f"we refuse, it did nothing: {sentence}"
         # We read each value as its flag is read; the CLI reads some of them later, and then tells the reason alone.
-        same = any(text[:40] in row["error"] for e in found for text in (e.sentence, _reason(e.sentence)))
+        error = row["error"].lower()
+        same = any(text[:40].lower() in error for e in found for text in (e.sentence, _reason(e.sentence)))
         return "" if same else f"WORDS ours:   {sentence}\n   theirs: {row['error']}"
     if "error" in row and not row["writes"]:
         return f"it refuses: {row['error']}\n   we send: {json.dumps([s.as_json() for s in found.writes])[:200]}"
-    ours = [[s.method, s.path.replace(CREATED, SERVICE_ID), unordered(s.body)] for s in found.writes]
-    theirs = [[method, path, unordered(body)] for method, path, body, *_ in row["writes"]]
+    ours = _one_create([[s.method, s.path.replace(CREATED, SERVICE_ID), unordered(s.body)] for s in found.writes])
+    # "rollback=none" is the engine's default.
+    theirs = [[method, path.replace("rollback=none&", ""), unordered(body)] for method, path, body, *_ in row["writes"]]
+    if "cli" in row:
+        theirs = [[method, path, as_cli_29(body)] for method, path, body in theirs]
     if ours != theirs:
         return "\n   ".join(apart(ours, theirs, "writes"))
     reads = [step.path for step in found.steps if step.reads]
     if reads != row["reads"][: len(reads)] or (row["writes"] and len(reads) != len(row["reads"])):
         return f"reads ours:   {reads}\n    theirs: {row['reads']}"
     return ""
+
+
+def _one_create(writes: list[list[Any]]) -> list[list[Any]]:
+    """Moves the networks that we connect afterwards, for an old engine, into the create: the CLI lets it refuse."""
+    merged: list[list[Any]] = []
+    for method, path, body in writes:
+        if path.endswith("/connect") and body["Container"] == CREATED:
+            merged[-1][2]["NetworkingConfig"]["EndpointsConfig"][unquote(path.split("/")[2])] = body["EndpointConfig"]
+        else:
+            merged.append([method, path, body])
+    return merged
 
 
 def _reason(sentence: str) -> str:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from types import MappingProxyType
 from typing import Any
 
-from backends.change.cli.value_types import BOOL, ValueType
+from backends.change.cli.value_types import BOOL, BYTES, STRING, ValueType
 
 
 class Source(StrEnum):
@@ -113,14 +113,22 @@ class Flag:
 class FlagTable(dict[str, Flag]):
     """The flags of one verb by name, in the order in which they are written."""
 
-    def __init__(self, flags: Iterable[Flag], aliases: Mapping[str, str] = MappingProxyType({})) -> None:
-        """``aliases`` are older names that the CLI still takes: ``net`` for ``network``."""
+    def __init__(
+        self, flags: Iterable[Flag], aliases: Mapping[str, str] = MappingProxyType({}), ignored: Iterable[Flag] = ()
+    ) -> None:
+        """``aliases`` are older names that the CLI still takes: ``net`` for ``network``. ``ignored`` flags are accepted
+        in a line and dropped: they concern the CLI's own terminal, or the CLI ignores them too."""
         super().__init__((flag.name, flag) for flag in flags)
         self.aliases = aliases
+        self.ignored = {flag.name: flag for flag in ignored}
+
+    def long(self, name: str) -> Flag | None:
+        """The flag of a name as it is typed."""
+        return self.get(self.aliases.get(name, name)) or self.ignored.get(name)
 
     def short(self, letter: str) -> Flag | None:
         """The flag of a letter."""
-        return next((flag for flag in self.values() if flag.short == letter), None)
+        return next((flag for flag in (*self.values(), *self.ignored.values()) if flag.short == letter), None)
 
 
 DETACH = Flag(
@@ -132,6 +140,10 @@ DETACH = Flag(
     since="1.29",
 )
 QUIET = Flag("quiet", BOOL, "Suppress progress output", Section.SENDING, short="q")
+#: Flags for ``FlagTable.ignored`` that several verbs have.
+DETACH_KEYS = Flag("detach-keys", STRING, "Override the key sequence for detaching a container", Section.SENDING)
+CONTENT_TRUST = Flag("disable-content-trust", BOOL, "Skip image verification (deprecated)", Section.SENDING)
+KERNEL_MEMORY = Flag("kernel-memory", BYTES, "Kernel memory limit (deprecated)", Section.RESOURCES)
 
 
 @dataclass(frozen=True, slots=True)

@@ -72,7 +72,7 @@ class _FlagReader:
         name, given, value = word.text[2:].partition("=")
         if not name or name.startswith("-"):
             raise _refused(f"bad flag syntax: {word.text}", "", word)
-        flag = self._table.get(self._table.aliases.get(name, name))
+        flag = self._table.long(name)
         if flag is None:
             if name == "help":
                 raise _refused("--help is not available here: forms and completion show all flags.", "help", word)
@@ -113,6 +113,8 @@ class _FlagReader:
             flag.type.parse(value)
         except BadValue as reason:
             raise BadCommand(_invalid(flag, value, reason).at(*place.within(reason.part))) from None
+        if flag.name in self._table.ignored:
+            return
         texts = self._found.given.setdefault(flag.name, [])
         if not flag.repeatable:
             texts.clear()

@@ -51,7 +51,8 @@ def acts(act: str, limit: float | None = None) -> Callable[[ManyNamed, Recorder,
         if "signal" in given and newer(request.flags["signal"].real_since, recorder.api_version):
             del given["signal"]
         grace = given.get("timeout", given.get("time", ""))
-        tail = query(**{name: text for name, text in (("signal", given.get("signal", "")), ("t", grace)) if text})
+        params = {name: given.get(name, "") for name in ("signal", "checkpoint", "checkpoint-dir")} | {"t": grace}
+        tail = query(**{name: text for name, text in params.items() if text})
         allowed = float(grace) + 40 if grace and int(grace) >= 0 else limit
         for name in request.names:
             recorder.write("POST", f"{path_of(name)}/{act}{tail}", limit=allowed)

@@ -8,7 +8,7 @@ from typing import Self
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
+from backends.change.cli.flags import DETACH_KEYS, KERNEL_MEMORY, Flag, FlagTable, OptionSet, Section, Source
 from backends.change.pruning import Prune
 from backends.change.request import ManyNamed, OneNamed
 
@@ -28,7 +28,19 @@ _STOPPING = FlagTable(
 
 
 class ContainerStart(ManyNamed):
-    """``docker start CONTAINER…``."""
+    """``docker start CONTAINER…``. It always starts in the background: there is no terminal to attach."""
+
+    flags = FlagTable(
+        (
+            _basic("checkpoint", types.STRING, "Restore from this checkpoint"),
+            _basic("checkpoint-dir", types.STRING, "Use a custom checkpoint storage directory"),
+        ),
+        ignored=(
+            _basic("attach", types.BOOL, "Attach STDOUT/STDERR and forward signals", short="a"),
+            _basic("interactive", types.BOOL, "Attach container's STDIN", short="i"),
+            DETACH_KEYS,
+        ),
+    )
 
 
 class ContainerStop(ManyNamed):
@@ -106,7 +118,8 @@ class ContainerUpdate(ManyNamed):
             _limit("cpu-rt-period", types.INT, "Limit the CPU real-time period in microseconds"),
             _limit("cpu-rt-runtime", types.INT, "Limit the CPU real-time runtime in microseconds"),
             _limit("blkio-weight", types.UINT, "Block IO (relative weight), between 10 and 1000, or 0 to disable"),
-        )
+        ),
+        ignored=(KERNEL_MEMORY,),
     )
 
 

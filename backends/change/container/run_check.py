@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 
 from backends.change.cli.flag_error import BadValue, meant
 from backends.change.container.run_compile import is_made
+from backends.change.container.run_flags import WINDOWS_ONLY
 from backends.change.container.run_requests import ContainerCreate
-from backends.change.diagnostic import Diagnostic, error
+from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.network.users import GATEWAY
+from backends.change.service.mounts import check_versions
 from backends.change.verb import CheckContext
 from backends.model import Kind, Network, Snapshot
 from backends.state.relations import relations
@@ -24,6 +27,15 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
     policy = options.text("restart").partition(":")[0]
     if policy not in ("", "no", "always", "unless-stopped", "on-failure"):
         yield error(f"invalid restart policy: unknown policy '{policy}'", "restart", request.flags["restart"].type.hint)
+    if snapshot.engine is not None and snapshot.engine.os_type == "linux":
+        for flag in (flag.name for flag in WINDOWS_ONLY if flag.name in options):
+            yield error(f'"--{flag}" is only supported on a Docker daemon running on windows', flag, "leave it out")
+    if options.flag("use-api-socket"):
+        message = "The container gets full control of this node's engine. Registry logins are not copied into it."
+        yield warning(message, "use-api-socket", "docker login inside it, if it pulls private images")
+    for text in options.values("mount"):
+        with suppress(BadValue):  # reported where the flag is read
+            yield from check_versions(request.flags["mount"].type.parse(text), context.around.api_version, "mount")
     yield from _networks(request, snapshot)
     taken = taken_ports(snapshot)
     for port, protocol in wanted_ports(request):

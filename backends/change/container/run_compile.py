@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import copy
 import json
+import os
 from collections.abc import Sequence
 from typing import Any
 from urllib.parse import parse_qs
@@ -13,11 +14,11 @@ from backends.api import Json
 from backends.change.cli.check_values import capability
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.image_reference import name_and_tag, reference_error
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.cli.value_types import cut
 from backends.change.container import compile
 from backends.change.container.run_requests import ContainerCreate, ContainerRun
-from backends.change.network.compile import new_endpoint
+from backends.change.network import compile as network_compile
 from backends.change.service.container_parts import HEALTH, ULIMITS, env_file, resolved
 from backends.change.service.mounts import MOUNTS
 from backends.change.service.parts import Build, Given
@@ -29,6 +30,9 @@ CREATED = "{id}"
 """Stands for the ID of the new container where it is started."""
 #: Networks that every engine has.
 PREDEFINED = ("default", "bridge", "host", "none")
+_API_SOCKET = "/var/run/docker.sock"
+#: API version from which a container can be created with several networks.
+_SEVERAL_NETWORKS = "1.44"
 #: Fields that are sent only where they were given, though they may be false or zero.
 _POINTERS = frozenset({"Init", "StopTimeout"})
 #: What the CLI sends without any flag.
@@ -36,7 +40,7 @@ _HOST: Spec = {
     **dict.fromkeys(
         (
             *("Binds", "CapAdd", "CapDrop", "DeviceCgroupRules", "DeviceRequests", "ExtraHosts", "GroupAdd", "Links"),
-            *("MaskedPaths", "ReadonlyPaths", "SecurityOpt", "VolumesFrom"),
+            *("Dns", "MaskedPaths", "ReadonlyPaths", "SecurityOpt", "VolumesFrom"),
         )
     ),
     **dict.fromkeys(
@@ -62,7 +66,7 @@ _HOST: Spec = {
         name: []
         for name in (
             *("BlkioDeviceReadBps", "BlkioDeviceReadIOps", "BlkioDeviceWriteBps", "BlkioDeviceWriteIOps"),
-            *("BlkioWeightDevice", "Devices", "Dns", "DnsOptions", "DnsSearch", "Ulimits"),
+            *("BlkioWeightDevice", "Devices", "DnsOptions", "DnsSearch", "Ulimits"),
         )
     },
     "ConsoleSize": [0, 0],
@@ -75,7 +79,7 @@ _HOST: Spec = {
 _CONTAINER: Spec = {
     **dict.fromkeys(("Hostname", "Domainname", "User", "WorkingDir"), ""),
     **dict.fromkeys(("AttachStdin", "AttachStdout", "AttachStderr", "Tty", "OpenStdin", "StdinOnce"), False),
-    **dict.fromkeys(("Env", "Cmd", "Entrypoint", "OnBuild")),
+    **dict.fromkeys(("Env", "Cmd", "Entrypoint")),
     "HostConfig": _HOST,
 }
 
@@ -105,7 +109,9 @@ def new_container(request: ContainerCreate, around: Surroundings) -> Spec:
     if host["AutoRemove"] and host["RestartPolicy"]["Name"] not in ("", "no"):
         raise refuse("conflicting options: cannot specify both --restart and --rm", "restart", "one or the other")
     if not isinstance(request, ContainerRun):
-        body |= {"AttachStdin": body["OpenStdin"], "AttachStdout": True, "AttachStderr": True}
+        streams = given.get("attach", ("stdout", "stderr"))
+        body |= {"AttachStdout": "stdout" in streams, "AttachStderr": "stderr" in streams}
+        body["AttachStdin"] = body["OpenStdin"] or "stdin" in streams
         body["StdinOnce"] = body["OpenStdin"]
     return body
 
@@ -150,6 +156,9 @@ def _fill_storage(body: Spec, host: Spec, given: Given, around: Surroundings) ->
         build = Build({}, around)
         MOUNTS.create(build, given)
         assign(host, "Mounts", build.container.get("Mounts"))
+    if given.get("use-api-socket", (False,))[-1]:
+        socket = {"Type": "bind", "Source": _API_SOCKET, "Target": _API_SOCKET, "BindOptions": {}}
+        host["Mounts"] = [*host.get("Mounts", ()), socket]
     devices = given.get("device", ())
     host["Devices"] = [device for device in devices if isinstance(device, dict)]
     of_vendors = [device for device in devices if isinstance(device, str)]
@@ -190,7 +199,7 @@ def _security_option(text: str, around: Surroundings) -> str:
     if key == "no-new-privileges":
         return text
     if not given or not value:
-        raise refuse(f'Invalid --security-opt: "{text}"', "security-opt", "such as no-new-privileges")
+        raise refuse(f'invalid --security-opt: "{text}"', "security-opt", "such as no-new-privileges")
     if key != "seccomp" or value in ("builtin", "unconfined"):
         return text
     try:
@@ -252,14 +261,15 @@ def _fill_networks(body: Spec, host: Spec, given: Given, around: Surroundings) -
 def _endpoint(attachment: Spec) -> Spec:
     own = {key: value for key, value in attachment.items() if key != "Target"}
     addresses = {key: own.pop(key) for key in ("IPv4Address", "IPv6Address", "LinkLocalIPs") if key in own}
-    return new_endpoint(**own, IPAMConfig=addresses or None)
+    return network_compile.new_endpoint(**own, IPAMConfig=addresses or None)
 
 
 # What is sent
 
 
 async def create(request: ContainerCreate, recorder: Recorder, around: Surroundings) -> None:
-    """``docker create``: pulls the image first where the node does not have it. The CLI finds that out by trying."""
+    """``docker create``: pulls the image first where the node does not have it. The CLI finds that out by trying.
+    An engine that takes only one network at creation is connected to the others afterwards."""
     options = request.options
     pull, platform = options.text("pull", "missing"), options.text("platform").lower()
     if pull not in ("always", "missing", "never", ""):
@@ -278,7 +288,27 @@ async def create(request: ContainerCreate, recorder: Recorder, around: Surroundi
         recorder.write("POST", path, headers={"X-Registry-Auth": auth})
     name = options.text("name")
     path = f"/containers/create{query(**of_platform, **({'name': name} if name else {}))}"
-    recorder.write("POST", path, body, makes=CREATED)
+    endpoints = body["NetworkingConfig"]["EndpointsConfig"]
+    others = list(endpoints)[1:] if newer(_SEVERAL_NETWORKS, recorder.api_version) else []
+    later = {network: endpoints.pop(network) for network in others}
+    recorder.write("POST", path, body, makes=CREATED, id_file=_id_file(options.text("cidfile"), around))
+    for network, endpoint in later.items():
+        connection = {"Container": CREATED, "EndpointConfig": endpoint}
+        recorder.write("POST", f"/networks/{segment(network)}/connect", connection)
+
+
+def _id_file(given: str, around: Surroundings) -> str:
+    """The absolute path of ``--cidfile``. Raises ``BadCommand`` where the file could not be created."""
+    if not given:
+        return ""
+    path = around.absolute(given)
+    if os.path.lexists(path):
+        message = f"container ID file found, make sure the other container isn't running or delete {given}"
+        raise refuse(message, "cidfile", "a file that does not exist yet")
+    folder = os.path.dirname(path)
+    if not (os.path.isdir(folder) and os.access(folder, os.W_OK | os.X_OK)):
+        raise refuse(f"failed to create the container ID file: cannot write to {folder}", "cidfile", "another folder")
+    return path
 
 
 async def run(request: ContainerRun, recorder: Recorder, around: Surroundings) -> None:
@@ -301,6 +331,8 @@ async def look(step: ApiCall, engine: Lookup) -> WriteResult:
     path, _, tail = step.path.partition("?")
     if path.endswith("/start"):
         return await compile.look(step, engine)
+    if path.endswith("/connect"):
+        return await network_compile.look(step, engine)
     given = parse_qs(tail)
     if path == "/images/create":
         found = f"/images/{segment(given['fromImage'][0])}:{segment(given['tag'][0])}/json"

@@ -1,7 +1,7 @@
 """The flags of ``docker run`` and ``docker create``, in the order of forms and rendered lines.
 
-Names, help, types and API versions are those of docker/cli 28.2 (``cli/command/container/opts.go``). Left out are those
-that are about the terminal of the CLI (``--attach``, ``--sig-proxy``, ``--detach-keys``) or its files (``--cidfile``).
+Names, help, types and API versions are those of docker/cli 29 (``cli/command/container/opts.go``). ``docker run``
+always detaches here, so it ignores the flags about the CLI's terminal.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from functools import partial
 from types import MappingProxyType
 
 from backends.change.cli import value_types as types
-from backends.change.cli.flags import Flag, FlagTable, Section, Source
+from backends.change.cli.flags import CONTENT_TRUST, DETACH_KEYS, KERNEL_MEMORY, Flag, FlagTable, Section, Source
 from backends.change.container import run_values as own
 from backends.change.service.mounts import MOUNT
 
@@ -23,6 +23,13 @@ _security = partial(Flag, section=Section.SECURITY)
 _device = partial(Flag, section=Section.DEVICES)
 _inside = partial(Flag, section=Section.CONTAINER)
 
+#: Flags that only an engine on Windows supports.
+WINDOWS_ONLY = (
+    _limit("cpu-count", types.INT, "CPU count (Windows only)", part="HostConfig.CpuCount"),
+    _limit("cpu-percent", types.INT, "CPU percent (Windows only)", part="HostConfig.CpuPercent"),
+    _limit("io-maxbandwidth", types.BYTES, "IO bandwidth limit (Windows only)", part="HostConfig.IOMaximumBandwidth"),
+    _limit("io-maxiops", types.UINT, "IOps limit (Windows only)", part="HostConfig.IOMaximumIOps"),
+)
 # ``part`` is the field of the request's body that a flag fills by itself. The others are in ``run_compile.py``.
 _FLAGS = (
     _basic("name", types.STRING, "Assign a name to the container"),
@@ -129,6 +136,7 @@ _FLAGS = (
         "Block IO (relative weight), between 10 and 1000, or 0 to disable",
         part="HostConfig.BlkioWeight",
     ),
+    *WINDOWS_ONLY,
     _health("health-cmd", types.STRING, "Command to run to check health"),
     _health("health-interval", types.SPAN, "Time between running the check"),
     _health("health-timeout", types.SPAN, "Maximum time to allow one check to run"),
@@ -175,6 +183,7 @@ _FLAGS = (
         since="1.43",
     ),
     _security("privileged", types.BOOL, "Give extended privileges to this container", part="HostConfig.Privileged"),
+    _security("use-api-socket", types.BOOL, "Bind mount the Docker API socket"),
     _security("cap-add", types.LIST, "Add Linux capabilities", repeatable=True, source=Source.CAPABILITY),
     _security("cap-drop", types.LIST, "Drop Linux capabilities", repeatable=True, source=Source.CAPABILITY),
     _security("security-opt", types.LIST, "Security Options", repeatable=True),
@@ -248,9 +257,18 @@ _FLAGS = (
     ),
     _inside("stop-signal", types.STRING, "Signal to stop the container", part="StopSignal", source=Source.SIGNAL),
     _inside("stop-timeout", types.INT, "Timeout (in seconds) to stop a container", part="StopTimeout", since="1.25"),
+    _inside(
+        "cidfile",
+        types.STRING,
+        "Write the container ID to the file",
+        part="HostConfig.ContainerIDFile",
+        source=Source.FILE,
+    ),
     Flag("quiet", types.BOOL, "Suppress the pull output", Section.SENDING, short="q"),
 )
 _DETACH = Flag("detach", types.BOOL, "Run container in background and print container ID", Section.SENDING, short="d")
 _ALIASES = MappingProxyType({"net": "network", "net-alias": "network-alias", "dns-opt": "dns-option"})
-CREATE = FlagTable(_FLAGS, _ALIASES)
-RUN = FlagTable((_DETACH, *_FLAGS), _ALIASES)
+_ATTACH = _inside("attach", own.STREAM, "Attach to STDIN, STDOUT or STDERR", short="a", repeatable=True)
+_SIG_PROXY = Flag("sig-proxy", types.BOOL, "Proxy received signals to the process", Section.SENDING)
+CREATE = FlagTable((*_FLAGS, _ATTACH), _ALIASES, (CONTENT_TRUST, KERNEL_MEMORY))
+RUN = FlagTable((_DETACH, *_FLAGS), _ALIASES, (CONTENT_TRUST, KERNEL_MEMORY, _ATTACH, _SIG_PROXY, DETACH_KEYS))

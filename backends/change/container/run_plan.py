@@ -34,6 +34,8 @@ def _story(
 ) -> Story:
     pulls = compiled is not None and any(step.path.startswith("/images/create") for step in compiled.writes)
     first = [f"Pulls {request.image} first."] if pulls else []
+    if path := request.options.text("cidfile"):
+        lines = [*lines, f"Writes its ID to {path} on this machine."]
     ports = request.options.values("publish")
     facts = (("publishes", listing(ports)),) if ports else ()
     return Story(title(verb, request.subjects, snapshot), (*first, *lines), Danger.NONE, facts=facts)

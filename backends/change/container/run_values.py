@@ -58,7 +58,7 @@ def parse_bindings(value: str) -> list[tuple[str, Spec]]:
 
 def _exposed(value: str) -> list[str]:
     if ":" in value:
-        raise BadValue(f"invalid port format for --expose: {value}")
+        raise BadValue(f"invalid range format for --expose: invalid start port '{value}': invalid syntax")
     return [port for port, _ in parse_bindings(value)]
 
 
@@ -176,6 +176,18 @@ def _show_pair(value: Any) -> str:
     return "=".join(value)
 
 
+def _stream(value: str) -> str:
+    if value.lower() not in ("stdin", "stdout", "stderr"):
+        raise BadValue("valid streams are STDIN, STDOUT and STDERR")
+    return value.lower()
+
+
+def _mac(value: str) -> str:
+    """The address in the form in which the CLI sends it."""
+    return _matching(_MAC, "{} is not a valid mac address")(value).lower().replace("-", ":")
+
+
+STREAM = ValueType("list", _stream, str, "stdin, stdout or stderr")
 SWAPPINESS = ValueType("int", _swappiness, str, "0 to 100")
 UINT16 = ValueType("uint16", partial(numbers.parse_uint, bits=16), str, "a number from 0 to 65535")
 VOLUME = ValueType("list", parse_volume, lambda value: str(value[1]), "NAME:/PATH, /FOLDER:/PATH:ro or /PATH")
@@ -192,7 +204,7 @@ RESTART = ValueType("string", _restart, str, "no, always, unless-stopped, on-fai
 TMPFS = ValueType("list", _pair(":"), str, "/PATH or /PATH:size=64m")
 STORAGE = ValueType("list", _pair("=", "invalid storage option"), _show_pair, "KEY=VALUE")
 SYSCTL = ValueType("map", _sysctl, _show_pair, "such as net.core.somaxconn=1024")
-MAC = ValueType("string", _matching(_MAC, "{} is not a valid mac address"), str, "such as 92:d0:c6:0a:29:33")
+MAC = ValueType("string", _mac, str, "such as 92:d0:c6:0a:29:33")
 RULE = ValueType("list", _matching(_RULE, "invalid device cgroup format '{}'"), str, "such as c 13:* rmw")
 NETWORK = ValueType(
     "network", partial(parse_attachment, whole=True), show_attachment, "NAME or name=NAME,alias=ALIAS,ip=ADDRESS"

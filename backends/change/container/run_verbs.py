@@ -20,6 +20,7 @@ _BOTH: Mapping[str, Any] = MappingProxyType(
         "undo": run_plan.undo,
         "needs": frozenset({Kind.CONTAINER}),
         "look": run_compile.look,
+        "stays": run_compile.stays,
         "alone": True,
         "interspersed": False,
     }
@@ -30,7 +31,6 @@ NEW = (
         "container run",
         run_compile.run,
         run_plan.run,
-        stays=run_compile.stays,
         done=lambda request, _: f"started on {request.node}" if request.node else "started",
         **_BOTH,
     ),

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.flags import QUIET, Flag, FlagTable, Section
+from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section
 from backends.change.cli.image_reference import name_and_tag, reference_error
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.pruning import PRUNE, Prune, PruneFilter, prune_query
 from backends.change.request import ManyNamed, OneNamed, Request
 from backends.change.steps import Recorder, image_segments, query
@@ -33,7 +33,8 @@ class ImagePull(OneNamed):
                 since="1.32",
             ),
             QUIET,
-        )
+        ),
+        ignored=(CONTENT_TRUST,),
     )
 
 
@@ -123,6 +124,7 @@ class BuilderPrune(Prune):
     flags = FlagTable(
         (
             Flag("all", types.BOOL, "Remove all unused build cache, not just dangling ones", Section.BASIC, short="a"),
+            Flag("keep-storage", types.BYTES, "Amount of disk space to keep for cache", Section.BASIC),
             *PRUNE.values(),
         )
     )
@@ -130,5 +132,7 @@ class BuilderPrune(Prune):
 
 
 async def prune_builds(request: BuilderPrune, recorder: Recorder, around: Surroundings) -> None:
-    every = "all=1&" if request.options.flag("all") else ""
-    recorder.write("POST", f"/build/prune?{every}{prune_query(request).removeprefix('?') or 'filters='}", limit=_LONG)
+    params = ["all=1" if request.options.flag("all") else "", prune_query(request).removeprefix("?")]
+    if size := types.BYTES.parse(request.options.text("keep-storage", "0")):
+        params.append(f"{'keep-storage' if newer('1.48', recorder.api_version) else 'reserved-space'}={size}")
+    recorder.write("POST", f"/build/prune?{'&'.join(filter(None, params))}".removesuffix("?"), limit=_LONG)

@@ -130,6 +130,7 @@ class _Sender:
         self._done: list[ApiCall] = []
         self._answers: list[Json] = []
         self._refused: list[BackendError] = []
+        self._warnings = [*compiled.warnings]
         self._said = "Done."
         """Sentence for a change that is done."""
 
@@ -159,9 +160,19 @@ class _Sender:
             ended = await self._one(self._with_new_ids(step), target)
             if ended is not None:
                 return ended
+            if step.id_file:
+                self._write_id(step.id_file, id_of(self._answers[-1]))
         if self._refused:
             return self._refusal(self._refused[0])
         return self._outcome(OutcomeState.DONE, self._said)
+
+    def _write_id(self, path: str, id: str) -> None:
+        """Never replaces a file, even one that appeared after the plan."""
+        try:
+            with open(path, "x", encoding="utf-8") as file:
+                file.write(id)
+        except OSError as error:
+            self._warnings.append(f"The ID {id} was not written to {path}: {error.strerror}.")
 
     def _with_new_ids(self, step: ApiCall) -> ApiCall:
         """The step with the IDs of what was created before it."""
@@ -296,7 +307,7 @@ class _Sender:
         return self._outcome(OutcomeState.UNKNOWN, sentence, error=error, hint=hint, lost=(step, target))
 
     def _outcome(self, state: OutcomeState, sentence: str, **more: object) -> Outcome:
-        warnings = [*self._compiled.warnings]
+        warnings = [*self._warnings]
         for answer in self._answers:
             told = answer.get("Warnings") or answer.get("Warning") if isinstance(answer, dict) else None
             warnings += [str(w) for w in told] if isinstance(told, list) else [str(told)] if told else []

@@ -9,15 +9,14 @@ from dataclasses import dataclass
 
 import msgspec
 
-from backends.change.cli.check_values import too_new
 from backends.change.cli.flag_error import BadCommand
 from backends.change.cli.image_reference import reference_error
 from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic, error, note, warning
 from backends.change.names import check_name, find_service, unknown
 from backends.change.request import Request
 from backends.change.service.compile import new_spec
-from backends.change.service.mounts import MOUNT_TYPES
-from backends.change.service.parts import CONTAINER
+from backends.change.service.mounts import MOUNT_TYPES, check_versions
+from backends.change.service.parts import CONTAINER, RESOURCES
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import Spec, nested
 from backends.change.verb import CheckContext
@@ -36,15 +35,6 @@ _CONSTRAINT_KEYS = ("node.id", "node.hostname", "node.role", "node.ip", "node.pl
 _TEMPLATE = re.compile(r"\{\{.*?\}\}")
 _VOLUME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]+")
 _ABSOLUTE = ("/", "{{")
-#: (option of ``--mount``, path in the mount, API version that brings it), where the CLI does not check the version.
-_MOUNT_FIELDS: tuple[tuple[str, tuple[str, ...], str], ...] = (
-    ("volume-subpath", ("VolumeOptions", "Subpath"), "1.45"),
-    ("image-subpath", ("ImageOptions", "Subpath"), "1.48"),
-    ("bind-recursive=disabled", ("BindOptions", "NonRecursive"), "1.40"),
-    ("bind-recursive=writable", ("BindOptions", "ReadOnlyNonRecursive"), "1.44"),
-    ("bind-recursive=readonly", ("BindOptions", "ReadOnlyForceRecursive"), "1.44"),
-)
-_MOUNT_TYPES = {"cluster": "1.42", "image": "1.48"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +61,7 @@ def _check_spec(found: CheckedService, snapshot: Snapshot, api_version: str) -> 
     yield from _ports(found, snapshot)
     yield from _networks(found, snapshot)
     yield from _mounts(found, snapshot, api_version)
+    yield from _swap(found.spec)
     yield from _log_driver(found, snapshot)
     yield from _placement(found, snapshot)
 
@@ -181,10 +172,10 @@ def _mounts(found: CheckedService, snapshot: Snapshot, api_version: str) -> Iter
     seen: set[str] = set()
     for mount in nested(found.spec, *CONTAINER, "Mounts") or ():
         kind, source, target = (str(mount.get(key, "")) for key in ("Type", "Source", "Target"))
-        yield from too_new(f"type={kind}", _MOUNT_TYPES.get(kind, ""), api_version, flag, "choose another type")
-        for option, path, since in _MOUNT_FIELDS:
-            if nested(mount, *path):
-                yield from too_new(option, since, api_version, flag)
+        yield from check_versions(mount, api_version, flag)
+        if nested(mount, "BindOptions", "CreateMountpoint"):
+            message = "Engines up to 29.7 drop bind-create-src from a service."
+            yield warning(message, flag, f"create {source} on the nodes first")
         if target in seen:
             yield error(f"ContainerSpec: duplicate mount point: {target}", flag, "each target once")
         seen.add(target)
@@ -203,6 +194,14 @@ def _mounts(found: CheckedService, snapshot: Snapshot, api_version: str) -> Iter
             yield from _volume(mount, source, snapshot, flag)
         if kind == "tmpfs" and source:
             yield error("ContainerSpec: source must not be specified for tmpfs", flag, "leave source out")
+
+
+def _swap(spec: Spec) -> Iterator[Diagnostic]:
+    resources = nested(spec, *RESOURCES) or {}
+    if resources.get("SwapBytes") is not None and not nested(resources, "Limits", "MemoryBytes"):
+        yield error("memory swap provided, but no memory-limit was set", "memory-swap", "add --limit-memory")
+    if not -1 <= (resources.get("MemorySwappiness") or 0) <= 100:
+        yield error("Swappiness is out of range: no task would start.", "memory-swappiness", "0 to 100, or -1")
 
 
 def _volume(mount: Spec, source: str, snapshot: Snapshot, flag: str) -> Iterator[Diagnostic]:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from backends.change.cli import numbers
+from backends.change.cli.check_values import too_new
 from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
+from backends.change.diagnostic import Diagnostic
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, Given, Path, parent
 from backends.change.spec import Spec, assign, nested, sub
 
@@ -35,6 +37,7 @@ _VALUES: Mapping[str, tuple[Path, Callable[[str], Any], Callable[[Any], str]]] =
     "consistency": (("Consistency",), str.lower, str),
     "bind-propagation": (("BindOptions", "Propagation"), str.lower, str),
     "bind-nonrecursive": (("BindOptions", "NonRecursive"), numbers.parse_bool, str),
+    "bind-create-src": (("BindOptions", "CreateMountpoint"), numbers.parse_bool, str),
     "volume-nocopy": (("VolumeOptions", "NoCopy"), numbers.parse_bool, str),
     "volume-subpath": (("VolumeOptions", "Subpath"), str, str),
     "volume-driver": (("VolumeOptions", "DriverConfig", "Name"), str, str),
@@ -48,8 +51,18 @@ _MAPS: Mapping[str, Path] = {
     "volume-opt": ("VolumeOptions", "DriverConfig", "Options"),
 }
 _ALIASES = {"src": "source", "dst": "target", "destination": "target", "ro": "readonly"}
-#: Keys of ``--mount``, for completion.
-MOUNT_KEYS = (*_VALUES, "bind-recursive", *_MAPS)
+#: (option of ``--mount``, path in the mount, API version that brings it), where the CLI does not check the version.
+_OPTIONS_SINCE: tuple[tuple[str, tuple[str, ...], str], ...] = (
+    ("volume-subpath", ("VolumeOptions", "Subpath"), "1.45"),
+    ("image-subpath", ("ImageOptions", "Subpath"), "1.48"),
+    ("bind-recursive=disabled", ("BindOptions", "NonRecursive"), "1.40"),
+    ("bind-create-src", ("BindOptions", "CreateMountpoint"), "1.42"),
+    ("bind-recursive=writable", ("BindOptions", "ReadOnlyNonRecursive"), "1.44"),
+    ("bind-recursive=readonly", ("BindOptions", "ReadOnlyForceRecursive"), "1.44"),
+)
+_TYPES_SINCE = {"cluster": "1.42", "image": "1.48"}
+#: Keys of ``--mount``, for completion. ``bind-nonrecursive`` is still read, though CLI 29 refuses it.
+MOUNT_KEYS = (*(key for key in _VALUES if key != "bind-nonrecursive"), "bind-recursive", *_MAPS)
 MOUNT_TYPES = ("volume", "bind", "tmpfs", "npipe", "cluster")
 """Types of mounts that a service may have. The CLI reads ``image`` as well, which only containers can have."""
 
@@ -57,7 +70,9 @@ MOUNT_TYPES = ("volume", "bind", "tmpfs", "npipe", "cluster")
 def parse_mount(value: str) -> Spec:
     """The mount of a spec; relative sources stay as they are. Raises ``BadValue``."""
     mount: Spec = {"Type": "volume"}
-    for field in read_record(value):
+    if not value.strip():
+        raise BadValue("value is empty")
+    for field in read_record(value.strip()):
         with part_of_value(field):
             _read(mount, field)
     _check(mount)
@@ -66,15 +81,23 @@ def parse_mount(value: str) -> Spec:
 
 def _read(mount: Spec, field: str) -> None:
     typed, given, text = field.partition("=")
+    if typed != typed.strip():
+        raise BadValue(f"invalid option '{typed.strip()}' in '{field}': option should not have whitespace")
+    if text != text.lstrip():
+        raise BadValue(f"invalid value for '{typed}' in '{field.strip()}': value should not have whitespace")
     typed = typed.lower()
     key = _ALIASES.get(typed, typed)
     if not given:
-        if key not in ("readonly", "volume-nocopy", "bind-nonrecursive"):
+        if key not in ("readonly", "volume-nocopy", "bind-nonrecursive", "bind-create-src"):
             raise BadValue(f"invalid field '{field}' must be a key=value pair")
         text = "true"
     if key.startswith("volume-"):
-        # Any volume option makes the whole object, with its empty parts.
-        sub(sub(mount, "VolumeOptions"), "DriverConfig")
+        # Even an empty option makes its object.
+        options = sub(mount, "VolumeOptions")
+        if key == "volume-opt":
+            sub(options, "DriverConfig")
+        elif key == "volume-driver" and not text:
+            return
     if key in _VALUES:
         path, read, _ = _VALUES[key]
         try:
@@ -86,7 +109,7 @@ def _read(mount: Spec, field: str) -> None:
         if name:
             sub(parent(mount, _MAPS[key]), _MAPS[key][-1])[name] = value
     elif key != "bind-recursive":
-        raise BadValue(f"unexpected key '{key}' in '{field}'")
+        raise BadValue(f"unknown option '{key}' in '{field}'")
     elif text not in _BIND_RECURSIVE:
         raise BadValue(f'invalid value for {key}: {text} (must be "enabled", "disabled", "writable", or "readonly")')
     elif _BIND_RECURSIVE[text]:
@@ -110,6 +133,15 @@ def _check(mount: Spec) -> None:
         raise BadValue(
             "option 'bind-recursive=readonly' requires 'bind-propagation=rprivate' to be specified in conjunction"
         )
+
+
+def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnostic]:
+    """Errors for a type or an option that the engine is too old for: it would drop most of them silently."""
+    kind = str(mount.get("Type", ""))
+    yield from too_new(f"type={kind}", _TYPES_SINCE.get(kind, ""), api_version, flag, "choose another type")
+    for option, path, since in _OPTIONS_SINCE:
+        if nested(mount, *path):
+            yield from too_new(option, since, api_version, flag)
 
 
 def show_mount(mount: Any) -> str:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from ipaddress import ip_address
 from typing import Any, Protocol
 
 from backends.change.cli.surroundings import Surroundings
@@ -185,15 +187,24 @@ class TextList:
         before = parent.get(key) or ()
         values = [*before, *given.get(f"{self.flag}-add", ())]
         gone = given.get(f"{self.flag}-rm", ())
-        after = sorted(v for v in (dict.fromkeys(values) if self.beside else values) if v not in gone)
+        after = _sorted(key, (v for v in (dict.fromkeys(values) if self.beside else values) if v not in gone))
         if not same(before, after):
             assign(parent, key, after)
             for other in self.beside:
                 if parent.get(other):
-                    parent[other] = sorted(set(parent[other]))
+                    parent[other] = _sorted(other, set(parent[other]))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         return {self.flag: [str(value) for value in nested(spec, *self.path) or ()]}
+
+
+def _sorted(key: str, values: Iterable[str]) -> list[str]:
+    """Sorts name servers by address, IPv4 first, and other lists as text."""
+    texts = sorted(values)
+    if key == "Nameservers":
+        with suppress(ValueError):  # older engines store any text
+            return sorted(texts, key=lambda text: (ip_address(text).version, int(ip_address(text))))
+    return texts
 
 
 @dataclass(frozen=True)

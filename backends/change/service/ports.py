@@ -114,7 +114,7 @@ def _address(text: str) -> str:
 
 
 def _range(text: str, what: str) -> tuple[int, int]:
-    match = re.fullmatch(r"0*([0-9]{1,6})(?:-0*([0-9]{1,6}))?", text)
+    match = re.fullmatch(r"\+?0*([0-9]{1,6})(?:-\+?0*([0-9]{1,6}))?", text)
     first, last = (int(match[1]), int(match[2] or match[1])) if match else (1, 0)
     if last < first or last > 65535:
         raise BadValue(f"invalid {what}: {text}")

@@ -30,7 +30,7 @@ class ModePart:
     def create(self, build: Build, given: Given) -> None:
         mode = last(given, "mode", "replicated")
         if mode not in _MODES:
-            sentence = f"Unknown mode: {mode}, only replicated and global supported"
+            sentence = f"unknown mode: {mode}, only replicated and global supported"
             raise refuse(sentence, "mode", "replicated, global, replicated-job or global-job")
         replicas, concurrent = last(given, "replicas"), last(given, "max-concurrent")
         most = last(given, "replicas-max-per-node", 0)

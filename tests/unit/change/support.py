@@ -165,6 +165,21 @@ MADE = frozenset({"GenericResources", "Config", "Ports", "Binds"})
 UPDATED = MADE | {"Env", "Secrets", "Configs"}
 
 
+def as_cli_29(body: Any) -> Any:
+    """A body that an older CLI sent, with its empty values written as CLI 29 writes them."""
+    body = copy.deepcopy(body)
+    if not isinstance(body, dict):
+        return body
+    host = body.get("HostConfig") or {}
+    if host:
+        body.pop("OnBuild", None)
+        host["Dns"] = host["Dns"] or None
+    for mount in (host or (body.get("TaskTemplate") or {}).get("ContainerSpec") or {}).get("Mounts") or ():
+        if mount.get("VolumeOptions", {}).get("DriverConfig") == {}:
+            del mount["VolumeOptions"]["DriverConfig"]
+    return body
+
+
 def unordered(body: Any, lists: Collection[str] = UPDATED) -> Any:
     """A body with those lists sorted that the CLI writes in the random order of Go's maps."""
     found = copy.deepcopy(body)

@@ -9,16 +9,16 @@ from typing import Any
 import pytest
 
 from backends.change.steps import Compiled
-from tests.unit.change.support import StandIn, compiled, recordings, surroundings, unordered
+from tests.unit.change.support import StandIn, as_cli_29, compiled, recordings, surroundings, unordered
 
 GIVEN = recordings("cli-requests")
 OWN = recordings("cli-recorded")
 
 
-def _as_28(row: dict[str, Any]) -> Any:
-    """The body of a row of CLI 20.10.24 as 28.2.2 writes it: fields that the older CLI does not know yet, or
+def _as_29(row: dict[str, Any]) -> Any:
+    """The body of a row of CLI 20.10.24 or 28.2.2 as 29 writes it: fields that the older CLI does not know yet, or
     always sends."""
-    body = unordered(row["body"])
+    body = unordered(as_cli_29(row["body"]))
     if row["cli"] != "20.10.24" or not isinstance(body, dict):
         return body
     if row["path"] == "/networks/create" and body.get("EnableIPv6") is False:
@@ -62,7 +62,7 @@ def test_a_given_row(row: dict[str, Any]) -> None:
     assert isinstance(found, Compiled)
     writes = [(step.method, step.path, unordered(step.body)) for step in found.writes]
     reads = [f"GET {step.path}" for step in found.steps if step.reads]
-    assert writes == ([(row["method"], row["path"], _as_28(row))] if row["method"] else [])
+    assert writes == ([(row["method"], row["path"], _as_29(row))] if row["method"] else [])
     # Requests after the write only fetch the output.
     assert reads == (row.get("reads") or [])[: len(reads)]
 
@@ -85,7 +85,7 @@ def test_a_row_of_our_own_recording(row: dict[str, Any]) -> None:
     if isinstance(found, Compiled):
         assert "error" not in row
         assert [[s.method, s.path, unordered(s.body)] for s in found.writes] == [
-            [method, path, unordered(body)] for method, path, body in row["writes"]
+            [method, path, unordered(as_cli_29(body))] for method, path, body in row["writes"]
         ]
         reads = [step.path for step in found.steps if step.reads]
         assert sorted(reads) == sorted(row["reads"][: len(reads)])

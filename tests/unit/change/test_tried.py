@@ -1,4 +1,4 @@
-"""Thousands of lines, each value of each flag and many together, give the requests that the docker CLI 28.2.2 made of
+"""Thousands of lines, each value of each flag and many together, give the requests that the docker CLI 29.5.2 made of
 them, or are refused where it refuses; recorded with ``python -m tests.recorder``."""
 
 from __future__ import annotations

@@ -64,6 +64,12 @@ FIELDS = MappingProxyType(
         "interactive": FieldSpec("Keep input open"),
         "tty": FieldSpec("Terminal"),
         "device": FieldSpec("Devices"),
+        "use-api-socket": FieldSpec("API socket"),
+        "cidfile": FieldSpec("ID file"),
+        "cpu-count": FieldSpec("CPUs (Windows)"),
+        "cpu-percent": FieldSpec("CPU % (Windows)"),
+        "io-maxbandwidth": FieldSpec("IO rate (Windows)"),
+        "io-maxiops": FieldSpec("IOps (Windows)"),
         "gpus": FieldSpec("GPUs"),
     }
 )
