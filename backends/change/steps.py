@@ -120,6 +120,8 @@ class Compiled:
     """Warnings that the CLI prints, or swallows."""
     targets: tuple[SpecChange, ...] = ()
     """Specs that are replaced, in the order of their writes."""
+    unchanged: tuple[str, ...] = ()
+    """IDs of services that need no write. They have to converge all the same."""
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
@@ -152,11 +154,12 @@ class Recorder:
         self._lookup = lookup
         self.steps: list[ApiCall] = []
         self.warnings: list[str] = []
+        self.unchanged: list[str] = []
         self._targets: list[SpecChange] = []
 
     def compiled(self, request: Request) -> Compiled:
         """Returns all that was noted for a request."""
-        return Compiled(request, tuple(self.steps), tuple(self.warnings), tuple(self._targets))
+        return Compiled(request, tuple(self.steps), tuple(self.warnings), tuple(self._targets), tuple(self.unchanged))
 
     @property
     def api_version(self) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import shutil
 import tempfile
@@ -183,6 +184,25 @@ async def test_a_deploy_that_stops_midway_says_what_was_done(tmp_path: Path) -> 
         # and the same file goes on from there, once the name is free
         await desk.done(await desk.planned(line="docker service rm neu_web"))
         assert _fates(await desk.planned()) == {"neu_cache": Fate.LEFT, "neu_web": Fate.CREATED}
+
+
+async def test_credentials_reach_a_service_that_does_not_run(tmp_path: Path) -> None:
+    async with _desk(tmp_path) as desk:
+        # GIVEN a service whose tasks fail, and one that lacks no task
+        desk.server.world.failing = [("registry.example/private", 1, "pull access denied")]
+        text = "services:\n  private: {image: registry.example/private}\n"
+        text += "  idle: {image: registry.example/idle, deploy: {replicas: 0}}\n"
+        await desk.done(await desk.planned("--resolve-image never", text))
+        # WHEN nobody has logged in, THEN there is nothing to write
+        desk.environ["DOCKER_CONFIG"] = str(tmp_path)
+        options = "--resolve-image never --with-registry-auth"
+        assert not (await desk.planned(options)).changes
+        # WHEN there are credentials, THEN the first service gets them, and the other one is named
+        (tmp_path / "config.json").write_text(json.dumps({"auths": {"registry.example": {"auth": "dXNlcjpwYXNz"}}}))
+        prepared = await desk.planned(options)
+        (write,) = prepared.compiled.writes
+        assert (write.body, bool(write.headers["X-Registry-Auth"])) == (desk.spec("neu_private"), True)
+        assert any("credentials of neu_idle stay" in text for text in prepared.plan.warned)
 
 
 @pytest.fixture

@@ -99,7 +99,7 @@ async def confirm_and_send(batch: Batch, given: Arguments, production: bool) -> 
     for warning in end.outcome.warnings:
         if warning not in plan.warned:
             plain.say(warning)
-    if prepared.changes:
+    if prepared.changes or not end.good:
         _show_end(end, given)
     elif verb_of(plan.request).prints is None:
         _show_end(replace(end, ending=Ending.DONE, sentence=plan.sentence.rstrip(".")), given)

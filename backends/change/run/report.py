@@ -58,7 +58,7 @@ def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence
         done_for = bad.progress in (Progress.ROLLED_BACK, Progress.GONE, Progress.OVERWRITTEN)
         rolled = done_for or not any(map(_restarts, compiled.targets))
         hint = "" if rolled else "docker service rollback undoes it."
-        return ChangeResult(Ending.FAILING, bad.sentence, outcome, seconds, hint)
+        return ChangeResult(Ending.FAILING, bad.sentence, outcome, seconds, bad.hint or hint)
     lost = next((one for one in standings if one.progress is Progress.LOST), None)
     if lost is not None:
         sentence = f"{name} {done(compiled)}. {lost.sentence}"
@@ -67,7 +67,7 @@ def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence
         )
     if is_watched(compiled.request) and (not standings or any(not one.progress.ended for one in standings)):
         return ChangeResult(Ending.TAKEN, f"{name} {done(compiled)}; it continues in the background", outcome, seconds)
-    took = f" in {_seconds(seconds)}" if standings else ""
+    took = f" in {_seconds(seconds)}" if standings and compiled.writes else ""
     completed = sum(standing.completed for standing in standings)
     took += f"; {plural(completed, 'task')} completed" if completed else ""
     return ChangeResult(Ending.DONE, f"{name} {done(compiled)}{took}", outcome, seconds)

@@ -17,7 +17,8 @@ from backends.change.spec import as_object
 from backends.change.steps import Compiled, SpecChange
 from backends.change.story import Effect
 from backends.change.verbs import verb_of
-from backends.model import Changes, Kind, LinkState, Snapshot
+from backends.model import Changes, Kind, LinkState, Service, Snapshot
+from backends.quoting import command_line
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
 
@@ -51,7 +52,26 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
         started = known.update.started if known is not None and known.update is not None else None
         tasks = frozenset(task.id for task in relations(before).tasks_of(target.id))
         found.append(Watch(target.id, replaces, tasks, started or 0.0, rolling, target.version, target.name))
+    found += [_unchanged(before.services[id], before) for id in compiled.unchanged if id in before.services]
     return tuple(found)
+
+
+def _unchanged(service: Service, before: Snapshot) -> Watch:
+    """A service that was not written. A rollout of an earlier write that has not finished counts as ours."""
+    state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
+    finished = state in ("completed", "rollback_completed")
+    # The failures that paused a rollout are its reason; otherwise only new failures count.
+    tasks = () if state.endswith("paused") else relations(before).tasks_of(service.id)
+    return Watch(
+        service.id,
+        replaces=False,
+        old_tasks=frozenset(task.id for task in tasks),
+        started_before=(started or 0.0) if finished else 0.0,
+        rolling_back=state.startswith("rollback"),
+        version=-1,
+        name=service.name,
+        written=False,
+    )
 
 
 def _node(target: SpecChange, before: Snapshot) -> NodeWatch:
@@ -99,6 +119,8 @@ class ChangeWatcher:
         standing = self._judged(snapshot, now)
         if standing.progress.ended:
             full = self._since.get("full", now) if standing.progress is Progress.CONVERGED else now
+            if isinstance(self.target, Watch) and not self.target.written:
+                standing = replace(standing, hint=_retry_hint(self.target.name, standing.progress))
             self._ended = standing = replace(standing, took=full - self._begun, wait=None)
         return standing
 
@@ -150,6 +172,16 @@ class ChangeWatcher:
             wait = None if self._patient else left
             return replace(standing, progress=Progress.WORKING, sentence=sentence, wait=wait)
         return replace(standing, progress=Progress.LOST, sentence=sentence)
+
+
+def _retry_hint(name: str, progress: Progress) -> str:
+    """What helps a failing service that a deploy did not write."""
+    retry = (
+        f"It is as the file says, so it was not written: {command_line('docker service update --force', name)} retries"
+    )
+    if progress is Progress.PAUSED:
+        return f"{retry}, {command_line('docker service rollback', name)} goes back."
+    return f"{retry}." if progress is Progress.FAILED else ""
 
 
 async def watch_all(

@@ -58,6 +58,8 @@ class Watch:
     """The service's version index before it was sent: until it moves, nothing can be told."""
     name: str = ""
     """The service's name, for progress of several."""
+    written: bool = True
+    """False for a service that a deploy left as it was."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +80,8 @@ class Convergence:
     """Seconds from sending until all tasks ran, without the time for which they were watched then."""
     completed: int = 0
     """Replicas that exited with 0 and are not restarted; they count as ``running``."""
+    hint: str = ""
+    """The fix for a failure, where it is not a rollback of the change."""
 
 
 _Facts = tuple[int, int, tuple[str, ...], str]
@@ -124,6 +128,8 @@ def judge(
         )
     # The swarm itself has watched the tasks of a rollout that it calls complete.
     left = 0.0 if ours == "completed" else _monitor(service) - steady
+    if not watch.written and not any(t.failed for t in tasks):
+        left = min(left, _MONITOR - steady)  # nothing suggests that it needs its whole monitor period
     tried = sum(t.failed for t in relevant)
     return replace(_counted(service, facts, left, tried, alive, _leaving(tasks, snapshot)), completed=done)
 
@@ -132,6 +138,8 @@ def judge(
 _LEAD = 3.0
 #: A new service is heard of within this many seconds, also where the engine or the way to it is slow.
 _UNSEEN = 30.0
+#: Swarm's default monitor period in seconds.
+_MONITOR = 5.0
 #: Failed tasks, without one that runs, after which a change counts as failed.
 _HOPELESS = 3
 _ROLLOUT_WORDS = {
@@ -240,7 +248,7 @@ def _leaving(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
 
 def _monitor(service: Service) -> float:
     """Seconds for which all tasks have to run."""
-    return service.update_config.monitor if service.update_config is not None else 5.0
+    return service.update_config.monitor if service.update_config is not None else _MONITOR
 
 
 def _counted(service: Service, facts: _Facts, left: float, tried: int, alive: bool, leaving: bool) -> Convergence:

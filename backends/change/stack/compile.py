@@ -3,6 +3,7 @@ noted, and answered as if they had been made."""
 
 from __future__ import annotations
 
+import base64
 import json
 import os
 import re
@@ -86,7 +87,7 @@ def compose_paths(request: StackDeploy, around: Surroundings) -> tuple[str, ...]
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, around: Surroundings) -> None:
-    """``docker stack deploy``. Services without a difference are left out."""
+    """``docker stack deploy``. Services without a difference are left out, except for jobs, which run again."""
     cli, paths = docker_cli(around), compose_paths(request, around)
     if not cli:
         raise refuse(_NO_CLI[0], "", _NO_CLI[1])
@@ -141,6 +142,7 @@ async def _note(
         kind = asked.path.split("/")[1]
         return _ORDER.index("DELETE" if asked.method == "DELETE" else kind), str(as_object(asked.body).get("Name"))
 
+    without_credentials: list[str] = []
     for asked in sorted(answers.writes, key=place):
         path, _, params = asked.path.partition("?")
         collection, _, rest = path.removeprefix("/").partition("/")
@@ -170,11 +172,45 @@ async def _note(
                 found_at = explained(text, files)
                 instead = found_at.instead or ("" if kind == "service" else "give it a new name in the file")
                 raise BadCommand(_without_values(replace(found_at, instead=instead)))
-        if after != before:
+        write = after != before or _is_job(before)
+        if kind == "service" and not write and _has_credentials(asked):
+            # Stored credentials cannot be read. Missing ones may be why it does not run.
+            write = not await _is_running(recorder, id)
+            without_credentials += [] if write else [name]
+        if kind == "service" and not write:
+            recorder.unchanged.append(id)
+        if write:
             services |= {id: after} if kind == "service" else {}
             more = {key: value for key, value in parse_qsl(params) if key != "version"}
             by_hand = last.by_hand(name, before, after) if kind == "service" else frozenset()
             recorder.update(kind, found or {}, after, name, more, asked.headers, by_hand)
+    if without_credentials:
+        recorder.warnings.append(
+            f"The stored registry credentials of {listing(without_credentials)} stay, since nothing else changes: "
+            "docker service update --with-registry-auth replaces them."
+        )
+
+
+def _is_job(spec: Spec) -> bool:
+    return any(mode.endswith("Job") for mode in as_object(spec.get("Mode")))
+
+
+def _has_credentials(asked: Asked) -> bool:
+    """With ``--with-registry-auth`` the CLI sends the header also for a registry to which nobody has logged in."""
+    try:
+        auth = as_object(json.loads(base64.urlsafe_b64decode(asked.headers.get("X-Registry-Auth", ""))))
+    except ValueError:
+        return False
+    return any(auth.get(key) for key in ("password", "auth", "identitytoken", "registrytoken"))
+
+
+async def _is_running(recorder: Recorder, id: str) -> bool:
+    """Tells whether all tasks of a service run and its update is not paused; false if the engine does not count."""
+    for service in await recorder.list(f"/services{query(filters=filters(id=[id]), status='true')}"):
+        status = service.get("ServiceStatus")
+        if status and nested(service, "UpdateStatus", "State") != "paused":
+            return bool(status["RunningTasks"] >= status["DesiredTasks"])
+    return False
 
 
 async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[Asked]) -> dict[str, str]:

@@ -19,7 +19,7 @@ from backends.change.run.journal import Ending, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult
 from backends.change.run.together import AllOrNone, prepare_together
-from backends.change.run.watch import Goal, wanted
+from backends.change.run.watch import Goal, is_watched, wanted
 from backends.change.steps import Compiled
 from backends.change.story import Together
 from backends.change.verbs import verb_of
@@ -174,6 +174,8 @@ class ChangeFlow:
             self._refused(said(plan.errors[0]), change, plan.errors[0].flag)
         elif batch.whole.changes or change.on.done is not None:
             return batch
+        elif batch.whole.compiled.unchanged and is_watched(change.request):
+            return batch  # nothing is sent, but its services may be failing
         elif verb_of(change.request).prints is None:
             screen.hint(plan.sentence.rstrip("."))
         else:
