@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import os
 import re
 import shlex
@@ -17,11 +18,11 @@ from errno import EADDRNOTAVAIL
 from ipaddress import ip_address
 from socket import AF_INET, AF_INET6, inet_ntop
 
-from backends import own_container
+from backends import own_container, peers
 from backends.api import Cluster, ExecRequest, ExecSession, Json
 from backends.change.spec import as_object, nested
 from backends.engine.exec import HijackedExec
-from backends.errors import BackendError, NotFound, Unreachable
+from backends.errors import BackendError, NotFound, TimedOut, Unreachable
 from backends.model import Container, Key, Kind, Snapshot
 from backends.state.wording import listing
 from backends.transport.pipe import PlainPipe, TcpPipe, relay
@@ -32,6 +33,8 @@ _GATEWAY = "docker_gwbridge"
 _DNS = "127.0.0.11"
 #: Reads both tables of open sockets; the second is absent without IPv6.
 _TABLES = "cat /proc/{0}/net/tcp /proc/{0}/net/tcp6 2>/dev/null"
+#: Limits in bytes and seconds for a command in the container, whose programs may be anything.
+_MAX_OUTPUT, _COMMAND_TIMEOUT = 4 << 20, 10.0
 #: Programs that connect their standard streams to a port, the best first.
 _TOOLS = ("socat", "nc", "bash")
 #: For bash, which closes no single direction: after the end of the input the rest of the output has half a minute.
@@ -43,13 +46,17 @@ _FREE = 1024
 def listeners(table: str) -> Mapping[int, tuple[str, ...]]:
     """Reads the addresses of each listening TCP port from ``/proc/net/tcp`` and ``tcp6``."""
     found: dict[int, tuple[str, ...]] = {}
-    for text, port in re.findall(r"^\s*\d+: ([0-9A-F]{8,32}):([0-9A-F]{4}) \S+ 0A ", table, re.MULTILINE):
+    for text, port in re.findall(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) \S+ 0A ", table, re.MULTILINE):
         # The kernel prints words of four bytes in the order of the machine.
         raw = b"".join(bytes.fromhex(text[at : at + 8])[::-1] for at in range(0, len(text), 8))
         address = inet_ntop(AF_INET if len(raw) == 4 else AF_INET6, raw)
         if address != _DNS:
             found[int(port, 16)] = (*found.get(int(port, 16), ()), address)
     return found
+
+
+class PortsSwapped(Unreachable):
+    """Nothing in the container listens on the port, but something listens on the one that was given as local."""
 
 
 class Program:
@@ -82,6 +89,9 @@ class Way:
     on_node: bool = False
 
 
+_BY_NODE = "dialled by its node"
+
+
 class Dialer:
     """Connections to one TCP port of a container."""
 
@@ -94,6 +104,23 @@ class Dialer:
         """How it reaches the container."""
         return self.way.words if self.way is not None else ""
 
+    async def check(self, local: int) -> str:
+        """Checks that the port is open without connecting to it, since a server may accept only one client. Returns how
+        it will probably be reached. Raises ``BackendError``: ``PortsSwapped`` where only ``local`` is open."""
+        inspected, pid = await self._inspect()
+        open_ports = await self._open_ports(pid)
+        if open_ports is not None and self._port not in open_ports and local in open_ports:
+            raise PortsSwapped(
+                f"Nothing in the container listens on TCP port {self._port}, but port {local} is open.",
+                hint=f"The container's port comes first. To swap them: --port {local} --local {self._port}",
+            )
+        bound = ("0.0.0.0",) if open_ports is None else open_ports.get(self._port, ())
+        addresses = await self._addresses(inspected)
+        if addresses and any(address in addresses or ip_address(address).is_unspecified for address in bound):
+            return _BY_NODE
+        self.way = await self._inside(pid, open_ports)
+        return self.way.words
+
     async def dial(self) -> TcpPipe:
         """Opens a connection, to the successor where the swarm has replaced the container. Raises ``BackendError`` with
         the reason why there is none."""
@@ -105,18 +132,23 @@ class Dialer:
             with contextlib.suppress(BackendError):
                 return await self._by(self.way)
             self.way = None  # it may listen elsewhere now
-        inspected = await self._cluster.inspect(self.container.key)
-        state = inspected.get("State") if isinstance(inspected, dict) else None
-        if not isinstance(inspected, dict) or not isinstance(state, dict) or not state.get("Running"):
-            raise NotFound("The container does not run: a port needs a running one.", status=409)
+        inspected, pid = await self._inspect()
         for address in await self._addresses(inspected):
-            way = Way("dialled by its node", address)
+            way = Way(_BY_NODE, address)
             with contextlib.suppress(BackendError):
                 pipe = await self._by(way)
                 self.way = way
                 return pipe
-        self.way = await self._inside(str(state.get("Pid")))
+        self.way = await self._inside(pid, await self._open_ports(pid))
         return await self._by(self.way)
+
+    async def _inspect(self) -> tuple[dict[str, Json], str]:
+        """Returns the container's description and its process ID. Raises ``NotFound`` where it does not run."""
+        inspected = await self._cluster.inspect(self.container.key)
+        state = inspected.get("State") if isinstance(inspected, dict) else None
+        if not isinstance(inspected, dict) or not isinstance(state, dict) or not state.get("Running"):
+            raise NotFound("The container does not run: a port needs a running one.", status=409)
+        return inspected, str(int(str(state.get("Pid") or 0)))
 
     async def _by(self, way: Way) -> TcpPipe:
         nodes, node_id = self._cluster.nodes, self.container.node_id
@@ -143,17 +175,23 @@ class Dialer:
             found.append(str(end.get("IPv4Address", "")).partition("/")[0])
         return [address for address in found if address]
 
-    async def _inside(self, pid: str) -> Way:
-        """Finds a program that reaches the port from inside. Raises ``Unreachable`` where nothing listens there, or no
-        program is found."""
+    async def _open_ports(self, pid: str) -> Mapping[int, tuple[str, ...]] | None:
+        """Returns the container's listeners; ``None`` where neither its node nor the container can list them."""
         table, nodes = "", self._cluster.nodes
         if nodes is not None:
             with contextlib.suppress(BackendError):
-                table = (await nodes.run(self.container.node_id, _TABLES.format(pid))).stdout.decode("ascii", "replace")
-        with contextlib.suppress(BackendError):
-            table = table or (await self._output("sh", "-c", _TABLES.format("self")))
-        open_ports = listeners(table)
-        known = "local_address" in table
+                # Filtered there, or the connections of a busy container would exceed the limit on output.
+                command = f"{_TABLES.format(pid)} | grep -e local_address -e ' 0A '"
+                table = (await nodes.run(self.container.node_id, command)).stdout.decode("ascii", "replace")
+        if self._port not in listeners(table):  # a sandboxed runtime hides its sockets from the node
+            with contextlib.suppress(BackendError):
+                table += await self._output("sh", "-c", _TABLES.format("self"))
+        return listeners(table) if "local_address" in table else None
+
+    async def _inside(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> Way:
+        """Finds a program that reaches the port from inside. Raises ``Unreachable`` where nothing listens there, or no
+        program is found."""
+        nodes, known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
         if known and self._port not in open_ports:
             others = listing([str(port) for port in sorted(open_ports)], 8)
             raise Unreachable(
@@ -178,12 +216,17 @@ class Dialer:
         )
 
     async def _output(self, *command: str) -> str:
-        """Runs a short command in the container; returns its output."""
+        """Runs a short command in the container; returns its output. Raises ``BackendError``, also past the limits."""
         session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
         pipe, output = Program(session), b""
         try:
-            while data := await pipe.read():
-                output += data
+            async with asyncio.timeout(_COMMAND_TIMEOUT):
+                while data := await pipe.read():
+                    output += data
+                    if len(output) > _MAX_OUTPUT:
+                        raise Unreachable(f"{command[0]} in the container wrote more than {_MAX_OUTPUT >> 20} MiB.")
+        except TimeoutError as error:
+            raise TimedOut(f"{command[0]} in the container did not end within {_COMMAND_TIMEOUT:g} s.") from error
         finally:
             await session.close()
         return output.decode("utf-8", "replace")
@@ -211,6 +254,12 @@ class Forward:
     local: int
     way: str = ""
     """How it reaches the container, in words."""
+    users: frozenset[int] | None = None
+    """IDs of the users who may connect; ``None`` where that is not checked."""
+    loopback: bool = True
+    """False where other machines may reach it."""
+    refused: int = 0
+    """Number of connections that were refused because of their user."""
     now: int = 0
     """Number of open connections."""
     total: int = 0
@@ -223,6 +272,13 @@ class Forward:
     def listens(self) -> str:
         """``127.0.0.1:8080``."""
         return f"[{self.address}]:{self.local}" if ":" in self.address else f"{self.address}:{self.local}"
+
+    @property
+    def access(self) -> str:
+        """Who can connect."""
+        if self.users is not None:
+            return f"{listing(sorted(map(peers.user_name, self.users)))} only"
+        return "every user of this machine" if self.loopback else "everyone who can reach this address"
 
 
 class _Counted(PlainPipe):
@@ -247,31 +303,37 @@ class _Counted(PlainPipe):
 class Forwards:
     """All forwarded ports of this process; they end with it."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
+    def __init__(self, cluster: Cluster, on_problem: Callable[[Forward], None] = lambda _: None) -> None:
+        """``on_problem`` is called when a connection fails or is refused, for another reason than the last one."""
+        self._cluster, self._on_problem = cluster, on_problem
         self.open: dict[int, Forward] = {}
+        self._ids = itertools.count(1)
         self._servers: dict[int, asyncio.Server] = {}
         self._clients: set[asyncio.StreamWriter] = set()
 
-    async def add(self, key: Key, name: str, port: int, local: int = 0, address: str = "127.0.0.1") -> Forward:
+    async def add(
+        self, key: Key, name: str, port: int, local: int = 0, address: str = "127.0.0.1", *, all_users: bool = False
+    ) -> Forward:
         """Forwards a port of a container. Without ``local`` it gets the same number here, 8080 for 80, or a free one.
-        Raises ``BackendError`` where the port is not reached, or the local one is taken."""
+        On a loopback address only our own user may connect, unless ``all_users``. Raises ``BackendError`` where the
+        port is not open, or the local one is taken."""
         # Only ``docker run -p`` could lead to the port, and never to the container's loopback.
         if address not in ("0.0.0.0", "::") and (lacking := own_container.hint(own_container.Part.NETWORK)):
             raise Unreachable(lacking)
         container = await container_at(self._cluster, key)
         dialer = Dialer(self._cluster, container, port)
-        (await dialer.dial()).close()
-        id = max(self._servers, default=0) + 1
+        way = await dialer.check(local)
+        id = next(self._ids)
 
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             await self._serve(id, dialer, reader, writer)
 
         server = await _listen(serve, address, (local,) if local else (port if port >= _FREE else port + 8000, 0))
         self._servers[id] = server
-        self.open[id] = Forward(
-            id, name, container.node_id, port, address, server.sockets[0].getsockname()[1], dialer.words
-        )
+        bound = [listener.getsockname() for listener in server.sockets]
+        loopback = all(ip_address(host).is_loopback for host, *_ in bound)
+        users = peers.allowed_users() if loopback and peers.SUPPORTED and not all_users else None
+        self.open[id] = Forward(id, name, container.node_id, port, address, bound[0][1], way, users, loopback)
         return self.open[id]
 
     def end(self, id: int) -> None:
@@ -297,7 +359,29 @@ class Forwards:
                 received=known.received + received,
             )
 
+    def _update(self, forward: Forward) -> None:
+        before, self.open[forward.id] = self.open[forward.id], forward
+        if forward.problem not in ("", before.problem):
+            self._on_problem(forward)
+
+    def _admits(self, forward: Forward, writer: asyncio.StreamWriter) -> bool:
+        """Tells whether a client may connect, and records a refusal. One whose user is unknown may not."""
+        if forward.users is None:
+            return True
+        peer, local = writer.get_extra_info("peername"), writer.get_extra_info("sockname")
+        uid = peers.peer_user(peer, local) if peer and local else None
+        if uid in forward.users:
+            return True
+        whose = "that closed before its user was known" if uid is None else f"of {peers.user_name(uid)}"
+        problem = f"A connection {whose} was refused: the port is open to {forward.access}. --all-users lifts that."
+        self._update(replace(forward, refused=forward.refused + 1, problem=problem))
+        return False
+
     async def _serve(self, id: int, dialer: Dialer, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        # Checked first: once the client has closed its socket, the kernel no longer knows whose it was.
+        if id not in self.open or not self._admits(self.open[id], writer):
+            writer.transport.abort()
+            return
         self._clients.add(writer)
         self._note(id, now=1, total=1)
         pipe, problem = None, ""
@@ -305,13 +389,13 @@ class Forwards:
             pipe = await dialer.dial()
             await relay(_Counted(reader, writer, lambda sent, got: self._note(id, sent=sent, received=got)), pipe)
         except BackendError as error:
-            problem = str(error)
+            problem = f"{error} {error.hint}".strip()
         except OSError:
             pass  # either side broke it off
         finally:
             self._note(id, now=-1)
             if id in self.open:
-                self.open[id] = replace(self.open[id], problem=problem, way=dialer.words)
+                self._update(replace(self.open[id], problem=problem, way=dialer.words))
             self._clients.discard(writer)
             writer.close()
             if pipe is not None:

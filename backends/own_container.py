@@ -9,9 +9,14 @@ from __future__ import annotations
 import os
 from enum import Enum
 
+from backends import folders
+
 _VARIABLE = "DNET_TUI_CONTAINER"
 #: The image's nsenter, which keeps the user, with the namespaces of the host's first process.
 _ENTER = ("/usr/libexec/dnet-tui-nsenter", "--all", "--no-fork", "--target", "1")
+
+NO_GUARDS = "This container cannot see your configuration, so its read-only and production guards do not apply."
+CONFIG_HINT = 'To bring it, add -v "$HOME:$HOME" -e HOME to docker run; if you have none, -e DNET_TUI_NO_CONFIG=1.'
 
 
 class Part(Enum):
@@ -40,6 +45,15 @@ def missing(part: Part) -> str:
 def hint(part: Part) -> str:
     """Returns ``missing`` as a sentence."""
     return missing(part) and f"{missing(part)}."
+
+
+def config_missing() -> bool:
+    """Tells whether the user may have a configuration that the container cannot see. That a file does not exist counts
+    only in the host's home folder, or where ``DNET_TUI_NO_CONFIG=1`` says that there is none."""
+    path = folders.config_file()
+    if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":
+        return False
+    return bool(missing(Part.HOME)) or not path.startswith(os.path.join(folders.home(), ""))
 
 
 def host_command(line: str) -> list[str]:

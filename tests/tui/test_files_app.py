@@ -19,7 +19,7 @@ async def test_a_port_is_forwarded_listed_and_closed() -> None:
         await s.pilot.press("slash", *"toolbox", "enter", "F")
         await s.see(":forward")
         await s.pilot.press(*"80", "enter")
-        await s.see("port 80 of toolbox is 127.0.0.1:")
+        await s.see("here → port 80 of toolbox")
         (made,) = s.app.main.forwards.open.values()
         # THEN it works, and the list counts what passes
         reader, writer = await asyncio.open_connection("127.0.0.1", made.local)

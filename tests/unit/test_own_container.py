@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
+import sys
 from collections.abc import AsyncIterator
 
 import pytest
@@ -12,7 +14,7 @@ from backends.api import ExecRequest
 from backends.contexts import resolve
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.fake import FakeServer
+from backends.fake import FakeServer, ThreadedFakeServer
 from backends.forwards import Forwards
 from backends.local_machine import Here
 from backends.model import Key, Kind
@@ -86,3 +88,47 @@ async def test_no_port_is_forwarded_to_the_container_s_loopback(cluster: SwarmCl
 def test_a_missing_socket_names_its_option(monkeypatch) -> None:
     monkeypatch.setenv("DNET_TUI_CONTAINER", "image")
     assert "-v /var/run/docker.sock:" in explain("/var/run/docker.sock", FileNotFoundError()).hint
+
+
+@pytest.mark.parametrize(
+    ("parts", "variables", "file", "missing"),
+    [
+        ("", {}, False, False),
+        ("image socket", {}, False, True),
+        ("image socket", {}, True, False),
+        ("image socket", {"DNET_TUI_NO_CONFIG": "1"}, False, False),
+        ("image socket home ssh", {}, False, False),
+        ("image socket home ssh", {"XDG_CONFIG_HOME": "/not/mounted"}, False, True),
+    ],
+)
+def test_when_the_configuration_counts_as_missing(
+    monkeypatch, tmp_path, parts: str, variables: dict[str, str], file: bool, missing: bool
+) -> None:
+    for name in ("XDG_CONFIG_HOME", "DNET_TUI_CONFIG"):
+        monkeypatch.delenv(name, raising=False)
+    for name, value in {"HOME": str(tmp_path), "DNET_TUI_CONTAINER": parts, **variables}.items():
+        monkeypatch.setenv(name, value)
+    if file:
+        (tmp_path / ".config/dnet-tui").mkdir(parents=True)
+        (tmp_path / ".config/dnet-tui/config.toml").touch()
+    assert own_container.config_missing() == missing
+
+
+def test_scripts_need_a_yes_without_the_configuration(tmp_path) -> None:
+    def run(line: str, **variables: str) -> tuple[int, bool]:
+        done = subprocess.run(
+            [sys.executable, "-m", "tui", "-H", f"unix://{server.socket_path}", *line.split()],
+            env={"HOME": str(tmp_path), "DNET_TUI_CONTAINER": "image socket", **variables},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=120,
+        )
+        return done.returncode, "cannot see your configuration" in done.stderr
+
+    with ThreadedFakeServer("demo") as server:
+        for line in ("do -- docker volume create a", "exec toolbox -- true", "forward toolbox 80", "cp a toolbox:/a"):
+            assert run(line) == (2, True)
+        assert run("exec --yes toolbox -- true") == (0, True)
+        assert run("exec toolbox -- true", DNET_TUI_NO_CONFIG="1") == (0, False)
+        assert run(f"cp toolbox:/etc/hostname {tmp_path}") == (0, False)

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import re
+import sys
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from backends.model import Key, Snapshot
 from tui.actions.entering import HELD, entrances
@@ -27,6 +30,20 @@ def ports(text: str) -> tuple[int, int]:
     return port, local
 
 
+def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
+    """Reads ``PORT[:LOCAL]`` together with the values of ``--port`` and ``--local``; each may be empty. Raises
+    ``ValueError`` with a sentence."""
+    for option, value in (("--port", port), ("--local", local)):
+        if value and not (re.fullmatch(r"[0-9]{1,5}", value) and (option == "--port") <= int(value) < 65536):
+            raise ValueError(f"{option} takes a port from 1 to 65535, not {value}")
+    if (text and port) or (local and ":" in text):
+        raise ValueError(f"{text} and {'--port' if port else '--local'} both name a port; give only one of them")
+    if not text and not port:
+        raise ValueError("--local needs the container's port, too: --port PORT")
+    inner, outer = ports(text or port)
+    return inner, int(local or outer)
+
+
 def exposed(ui: Ui, snapshot: Snapshot, key: Key) -> list[int]:
     """The TCP ports that the container of an object declares."""
     held = entrances(snapshot, key, reaching=reaches(ui))
@@ -44,36 +61,69 @@ def _ask(context: ActionContext) -> None:
     context.ui.edit_command(f"forward {declared[0] if declared else ''}")
 
 
-def _meant(context: ActionContext) -> tuple[Key, str, int, int]:
-    """Reads ``NAME PORT[:LOCAL]``; without ``NAME`` the row is meant. Raises ``ValueError`` with a sentence."""
-    *names, text = context.arguments or ("",)
+class _Request(NamedTuple):
+    key: Key
+    name: str
+    port: int
+    local: int
+    all_users: bool
+
+
+def _split_options(arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
+    """Separates options from other words. Raises ``ValueError`` with a sentence."""
+    words: list[str] = []
+    options: dict[str, str] = {}
+    rest = iter(arguments)
+    for word in rest:
+        name, equals, value = word.partition("=")
+        if not word.startswith("--"):
+            words.append(word)
+        elif name in options:
+            raise ValueError(f"{name} is given twice")
+        elif word == "--all-users":
+            options[name] = "yes"
+        elif name in ("--port", "--local"):
+            options[name] = value if equals else next(rest, "")
+            if not options[name]:
+                raise ValueError(f"{name} needs a value: {name} PORT")
+        else:
+            raise ValueError(f"forward takes --port PORT, --local PORT and --all-users, not {word}")
+    return words, options
+
+
+def _meant(context: ActionContext) -> _Request:
+    """Reads ``NAME PORT[:LOCAL]`` and options; without ``NAME`` the row is meant. Raises ``ValueError`` with a
+    sentence."""
+    names, options = _split_options(context.arguments)
+    text = names.pop() if len(names) > ("--port" in options) else ""
     row = next((key for key in context.targets if key.kind in HELD), None)
     key = find(context.snapshot, names[0], ORDER) if names else row
-    if key is None or not text or len(names) > 1:
+    if key is None or not (text or "--port" in options) or len(names) > 1:
         what = "a container and a port: :forward" if row is None else "a port: :forward PORT, or"
         raise ValueError(f"forward needs {what} NAME PORT")
-    port, local = ports(text)
+    port, local = explicit_ports(text, options.get("--port", ""), options.get("--local", ""))
     held = key if isinstance(key, str) else entrances(context.snapshot, key, reaching=reaches(context.ui), needs=_NEEDS)
     if isinstance(held, str):
         raise ValueError(held)
     container = context.snapshot.containers.get(held[0].key.id)
     name = container_name(container, context.snapshot) if container is not None else held[0].name
-    return held[0].key, name, port, local
+    return _Request(held[0].key, name, port, local, "--all-users" in options)
 
 
 def _told(context: ActionContext) -> str:
-    _, name, port, local = _meant(context)
-    here = f"port {local} of" if local else "a port of"
-    return f"Makes port {port} of {name} {here} this machine, until dnet-tui ends."
+    _, name, port, local, all_users = _meant(context)
+    here = f"local port {local}" if local else "a local port"
+    users = "all users here" if all_users or sys.platform != "linux" else "you only"
+    return f"Forwards {here} → port {port} of {name}, for {users}."
 
 
 def _forward(context: ActionContext) -> None:
     try:
-        key, name, port, local = _meant(context)
+        key, name, port, local, all_users = _meant(context)
     except ValueError as problem:
         context.ui.say(f"{problem}.", bad=True)
         return
-    context.ui.call("forward", key.kind.value, key.id, name, str(port), str(local))
+    context.ui.call("forward", key.kind.value, key.id, name, str(port), str(local), "yes" if all_users else "")
 
 
 FORWARDING: tuple[ActionSpec, ...] = (
@@ -92,7 +142,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="forward.port",
         title="forward port",
-        help="Forwards a TCP port of a container to this machine. Without LOCAL the number is the same, or a free one.",
+        help="Forwards local port LOCAL to a container's TCP port PORT; also --port, --local and --all-users.",
         group="Object",
         verb="forward",
         arguments="[NAME] PORT[:LOCAL]",

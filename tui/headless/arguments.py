@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from tui import cli
 from tui.cli import Option, StartOptions, UsageError
 
+_YES: Option = ("--yes", "", "", "in the container image: continue although it cannot see your configuration")
 _TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for answers; 10 by default")
 _ONE_JSON: Option = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
 _JSON: Option = ("--json", "", "", "one JSON object per line; see docs/headless.md for the fields")
@@ -75,6 +76,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         ("--workdir", "-w", "DIR", "in this directory"),
         ("--env", "-e", "NAME=VALUE", "environment variable; NAME alone takes the local value"),
         ("--privileged", "", "", "with all capabilities"),
+        _YES,
         ("--tools", "", "", "in its network only, with the programs of its node or of tools_image"),
         _ALLOW_HELPER,
         ("--all", "", "", "on all replicas of a service; equal output is shown once"),
@@ -94,7 +96,11 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     ),
     "forward": (
         ("--node", "", "NODE", "on this node; required where several have that name"),
-        ("--address", "", "ADDRESS", "address to listen on here; 127.0.0.1 by default, 0.0.0.0 lets others in"),
+        ("--port", "", "PORT", "the container's port, instead of PORT[:LOCAL]"),
+        ("--local", "", "PORT", "the port on this machine"),
+        ("--all-users", "", "", "let every user of this machine connect; on Linux only you can by default"),
+        ("--address", "", "ADDRESS", "address to listen on here; 127.0.0.1 by default, 0.0.0.0 lets everyone in"),
+        _YES,
         _TIMEOUT,
     ),
     "config": (("--sample", "", "", "print a sample; unedited it changes nothing"),),
@@ -164,6 +170,7 @@ _MORE = {
     "forward": (
         "Makes TCP ports of a container on any node reachable on this machine, until ctrl-c. The image needs no\n"
         "program for it. Without LOCAL the port has the same number here (80 becomes 8080), or a free one.\n"
+        "The container's port comes first, unlike in docker and kubectl: 80:8080 is --port 80 --local 8080.\n"
         "Exit code: 130 ended by ctrl-c, 1 the port is not reached, 2 usage.\n"
     ),
     "completion": (
@@ -230,6 +237,8 @@ class Arguments:
     node: str = ""
     address: str = ""
     port: str = ""
+    local: str = ""
+    all_users: bool = False
     write: str = ""
     size: str = ""
     bytes: str = ""
@@ -359,6 +368,8 @@ def _set(given: Arguments, row: Option, value: str | None, rest: list[str]) -> N
         given.timeout = _seconds(value, name)
         if not given.timeout:
             raise UsageError(f"{name} cannot be 0")
+    elif given.command == "forward" and field in ("port", "local") and getattr(given, field):
+        raise UsageError(f"{name} is given twice; give several ports as PORT:LOCAL")
     elif not value:
         raise UsageError(f"{name} needs a value: {name} {wanted}")
     else:

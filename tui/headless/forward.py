@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.api import Cluster
 from backends.forwards import Forwards, runs
-from tui.actions.forwarding import ports
+from tui.actions.forwarding import explicit_ports
 from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
@@ -14,14 +14,16 @@ from tui.headless.settle import ClusterWatch
 
 async def run(cluster: Cluster, given: Arguments) -> int:
     """Forwards until it is interrupted. Raises ``UsageError`` and ``BackendError``."""
-    if len(given.words) < 2:
-        raise UsageError("forward needs a container and a port: dnet-tui forward web 80:8080")
+    if len(given.words) < (1 if given.port else 2):
+        raise UsageError("forward needs a container and a port: dnet-tui forward web --port 80 --local 8080")
     name, *texts = given.words
+    if given.local and len(texts) > 1:
+        raise UsageError("--local is for one port; give several as PORT:LOCAL")
     try:
-        wanted = [ports(text) for text in texts]
+        wanted = [explicit_ports(text, given.port, given.local) for text in texts or [""]]
     except ValueError as problem:
         raise UsageError(str(problem)) from None
-    forwards = Forwards(cluster)
+    forwards = Forwards(cluster, lambda forward: plain.say(f"{forward.listens}: {forward.problem}"))
     try:
         with ClusterWatch(cluster) as watch:
             finder = Finder(cluster, watch, given.timeout)
@@ -29,9 +31,12 @@ async def run(cluster: Cluster, given: Arguments) -> int:
             node = finder.node(container)
             shown = finder.name(container)
             for port, local in wanted:
-                made = await forwards.add(container.key, shown, port, local, given.address or "127.0.0.1")
+                made = await forwards.add(
+                    container.key, shown, port, local, given.address or "127.0.0.1", all_users=given.all_users
+                )
                 where = f" on {node}" if node else ""
                 plain.say(f"{made.listens} is port {port} of {shown}{where}, {made.way}; ctrl-c ends it")
+                plain.say(f"local port {made.local} → container port {port}, open to {made.access}")
             running = True
             while True:
                 if runs(cluster.snapshot, container) != running:

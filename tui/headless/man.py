@@ -17,6 +17,7 @@ _ENVIRONMENT = (
     ("DOCKER_HOST, DOCKER_CONTEXT, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "the engine, as for the docker CLI"),
     ("DNET_TUI_CONFIG", "another configuration file"),
     ("DNET_TUI_READONLY", "true refuses every change"),
+    ("DNET_TUI_NO_CONFIG", "1 tells the container image that there is no configuration to bring"),
     ("XDG_CONFIG_HOME, XDG_STATE_HOME, XDG_CACHE_HOME", "other folders for the files below"),
 )
 _FILES = (

@@ -207,6 +207,8 @@ async def _connected(options: StartOptions, config: Settings, given: Arguments) 
             raise ReadOnly(readonly)
         if readonly and given.allow_helper:
             raise UsageError("a read-only session starts no helper container; omit --allow-helper")
+        if not demo and _changes(given) and own_container.config_missing():
+            _confirm_without_config(given)
         if demo:
             cluster: EngineCluster = _demo(options.scene, interest)
         else:
@@ -224,6 +226,29 @@ async def _connected(options: StartOptions, config: Settings, given: Arguments) 
         if given.allow_helper:
             cluster.inside.helpers = True
         yield ConnectedCluster(cluster, context, readonly, marks.mark == "production", demo)
+
+
+def _changes(given: Arguments) -> bool:
+    """Tells whether a read-only session would refuse it."""
+    if given.command == "cp":
+        from tui.actions.copy_line import parse_copy
+
+        with contextlib.suppress(ValueError):  # the command reports it
+            return parse_copy(given.words).into
+    return given.command in _CHANGING
+
+
+def _confirm_without_config(given: Arguments) -> None:
+    """Returns if the user agrees to changes without their guards. Raises ``UsageError``."""
+    if given.yes:
+        plain.say(own_container.NO_GUARDS)
+        return
+    if not (os.isatty(0) and os.isatty(2)):
+        raise UsageError(f"{own_container.NO_GUARDS} {own_container.CONFIG_HINT} --yes continues without.")
+    sys.stderr.write(f"{own_container.NO_GUARDS}\n{own_container.CONFIG_HINT}\nContinue without them? [y/N] ")
+    sys.stderr.flush()
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise UsageError("cancelled; nothing was changed")
 
 
 def _watched(command: str) -> frozenset[Kind]:

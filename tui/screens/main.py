@@ -16,6 +16,7 @@ from textual.containers import Container
 from textual.screen import Screen
 from textual.timer import Timer
 
+from backends import own_container
 from backends.api import Cluster, ExecRequest
 from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, Task
@@ -134,6 +135,8 @@ class MainScreen(Screen[None]):
         self.last_words: LastWordsReader | None = None
         """Ends of the logs of failed tasks."""
         self._underway = Underway()
+        self.config_missing = own_container.config_missing()
+        """Whether the image lacks the user's configuration, and they have not agreed to changes without it yet."""
         self.typed_blind = False
         """Whether the keys at hand were typed before any row was shown."""
 
@@ -675,7 +678,7 @@ class MainScreen(Screen[None]):
             "demo": lambda _: self.dnet.use_demo(),
             "node-try": self._try_nodes,
             "node-keys": self._host_keys,
-            "forward": lambda words: self._forward(*words),
+            "forward": self._forward,
             "copy-files": lambda words: self._copy_files(*words),
             "question": lambda _: self.asking.next(),
             "alarm-go": lambda _: self.alarms.go(),
@@ -742,16 +745,15 @@ class MainScreen(Screen[None]):
     def _copy_files(self, kind: str, id: str, name: str, path: str, local: str, into: str, *flags: str) -> None:
         from tui.actions.copy_line import CopyLine
 
+        if into and self.asks_first(lambda: self._copy_files(kind, id, name, path, local, into, *flags)):
+            return
         self.hint(f"copying {path if not into else local}")
         self.copies.begin(Key(Kind(kind), id), CopyLine(name, path, local, bool(into), "-L" in flags, "-a" in flags))
 
-    def _forward(self, kind: str, id: str, name: str, port: str, local: str) -> None:
-        async def forward() -> None:
-            made = await self.forwards.add(Key(Kind(kind), id), name, int(port), int(local))
-            self.say(f"port {port} of {name} is {made.listens} here")
+    def _forward(self, words: Sequence[str]) -> None:
+        from tui.screens.forwarding import forward
 
-        self.hint(f"connecting to port {port} of {name}")
-        self.begin(forward(), "forward")
+        self.begin(forward(self, *words), "forward")
 
     def _palette(self) -> None:
         from textual.command import CommandPalette
@@ -801,6 +803,10 @@ class MainScreen(Screen[None]):
             if action.id in SHELLS:
                 self._typed_for_none()
             return
+        if action.changes and self.asks_first(lambda: self.run_action_spec(action, context)):
+            if action.id in SHELLS:
+                self._typed_for_none()
+            return
         try:
             result = action.run(context)
         except Exception as error:
@@ -810,6 +816,15 @@ class MainScreen(Screen[None]):
             self.begin(self._awaited(action, result))
         if action.id in SHELLS:
             self._typed_for_none()
+
+    def asks_first(self, again: Callable[[], object]) -> bool:
+        """Tells whether a change has to wait for the question on the missing configuration; a yes calls ``again``."""
+        if not self.config_missing or self.session.demo or self.readonly:
+            return False
+        from tui.screens.no_config import confirm
+
+        self.begin(confirm(self, again))
+        return True
 
     def _typed_for_none(self) -> None:
         """Drops what is typed for a shell that is not being opened."""

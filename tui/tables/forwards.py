@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
+from backends import quoting
 from backends.model import Key, Kind
 from tui.details.sheet import Sheet, one_row
 from tui.look.symbols import sym
@@ -32,6 +33,7 @@ def _detail(forward: Forward, moment: Moment, cells: int) -> Detail:
     sheet.fact("state", _state(forward))
     sheet.fact("here", (forward.listens, "strong bold"))
     sheet.fact("leads to", f"port {forward.port} of {forward.name}")
+    sheet.fact("open to", forward.access, (f"; {forward.refused} refused" if forward.refused else "", "warn"))
     sheet.fact("way", forward.way)
     sheet.fact("passed", passed)
     if forward.problem:
@@ -39,13 +41,14 @@ def _detail(forward: Forward, moment: Moment, cells: int) -> Detail:
         sheet.words(forward.problem, "err")
     sheet.gap()
     sheet.text(("It ends with dnet-tui. If the swarm replaces the container, the new one takes over.", "muted"))
-    command = f"dnet-tui forward {forward.name} {forward.port}:{forward.local}"
+    words = ["dnet-tui", "forward", forward.name, "--port", str(forward.port), "--local", str(forward.local)]
+    command = quoting.join([*words, *(["--all-users"] if forward.users is None else [])])
     sheet.command(command)
     compact = (
         one_row(
             "state", line(_state(forward), ("   " + forward.problem if forward.problem else "", "err")), cells=cells
         ),
-        one_row("way", forward.way, cells=cells),
+        one_row("way", f"{forward.way}; open to {forward.access}", cells=cells),
         one_row("passed", passed, cells=cells),
     )
     return Detail(f"{forward.name} port {forward.port}", sheet.lines, compact, command)

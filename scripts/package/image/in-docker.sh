@@ -46,6 +46,8 @@ esac
 set -- -w "${here:-/sys}" "$@"
 # The current folder, and where your variables and links lead outside your home folder, each at its own path.
 config=${XDG_CONFIG_HOME:-$HOME/.config}/dnet-tui state=${XDG_STATE_HOME:-$HOME/.local/state}/dnet-tui
+# Without this, a configuration that does not exist would look like one that was not mounted.
+[ -e "$config" ] || [ -L "$config" ] || [ "$DNET_TUI_CONFIG" ] || set -- -e DNET_TUI_NO_CONFIG=1 "$@"
 [ -z "$XDG_STATE_HOME" ] || (umask 077 && mkdir -p "$state")
 for named in "$here" "$config" "$DNET_TUI_CONFIG" "$state" "$HOME/.ssh" "$SSH_AUTH_SOCK" \
   "$DOCKER_CONFIG" "$DOCKER_CERT_PATH"; do

@@ -180,12 +180,25 @@ def _behind(actions: list[ActionSpec], verb: str, typed: str, known: LineContext
             yield Suggestion(f":{verb} {name}", what, f"{verb} {_quoted(name)}")
 
 
+_FORWARD_OPTIONS = (
+    ("--port", "the container's port"),
+    ("--local", "the port on this machine"),
+    ("--all-users", "lets other users of this machine connect"),
+)
+
+
 def _forward(verb: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
     """Ports of the container that is named, else of the row; then what else has containers."""
     name, _, last = typed.rpartition(" ")
-    row = next((key for key in known.targets if key.kind in HELD), None)
-    key = find(known.snapshot, name, ORDER) if name else row
     before = f"{verb} {name} " if name else f"{verb} "
+    if last.startswith("-"):
+        for option, what in _FORWARD_OPTIONS:
+            if option.startswith(last) and option not in typed:
+                yield Suggestion(f":{before}{option}", what, f"{before}{option} ")
+        return
+    row = next((key for key in known.targets if key.kind in HELD), None)
+    named = name.removesuffix("--port").strip()
+    key = find(known.snapshot, named, ORDER) if named else row
     for port in exposed(known.ui, known.snapshot, key) if isinstance(key, Key) else ():
         if str(port).startswith(last) and str(port) != last:
             yield Suggestion(f":{before}{port}", "exposed port", f"{before}{port}")

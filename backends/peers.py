@@ -1,0 +1,80 @@
+"""The user at the other end of a TCP connection within this machine. Only Linux tells."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import pwd
+import socket
+import struct
+import sys
+from ipaddress import ip_address
+
+SUPPORTED = sys.platform == "linux"
+
+#: Host and port, and whatever else ``getpeername`` returns.
+Address = tuple[str, int]
+
+# From linux/netlink.h and linux/sock_diag.h.
+_NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST = 4, 20, 1
+_ANY = 0xFFFFFFFF
+
+
+def allowed_users() -> frozenset[int]:
+    """Returns our own user ID, and under sudo that of the user who ran it."""
+    invoker = os.environ.get("SUDO_UID", "") if os.geteuid() == 0 else ""
+    return frozenset({os.geteuid(), *([int(invoker)] if invoker.isascii() and invoker.isdigit() else [])})
+
+
+def user_name(uid: int) -> str:
+    """Returns the name of a user, else ``uid 1234``."""
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return f"uid {uid}"
+
+
+def peer_user(peer: Address, local: Address) -> int | None:
+    """Returns the user whose socket at ``peer`` is connected to ``local``. ``None`` where no process has such a socket:
+    the client is on another machine, or has closed it already, after which the kernel reports user 0."""
+    uid, inode = _from_netlink(peer, local) or _from_proc(peer, local) or (0, 0)
+    return uid if inode else None
+
+
+def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
+    """Looks up user and inode of one socket, in constant time. Needs the kernel's ``tcp_diag``."""
+    source, target = (ip_address(host).packed for host in (peer[0], local[0]))
+    family = socket.AF_INET if len(source) == 4 else socket.AF_INET6
+    ports = struct.pack("!HH", peer[1], local[1])
+    # struct inet_diag_req_v2: in any state, on any interface, without a cookie.
+    request = struct.pack("=BBxxI4s16s16sIII", family, socket.IPPROTO_TCP, _ANY, ports, source, target, 0, _ANY, _ANY)
+    header = struct.pack("=IHHII", 16 + len(request), _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST, 0, 0)
+    with (
+        contextlib.suppress(OSError, struct.error),
+        socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel,
+    ):
+        kernel.send(header + request)
+        # The header, and struct inet_diag_msg.
+        kind, its_ports, uid, inode = struct.unpack_from("=4xH10x4x4s56xII", kernel.recv(8192, socket.MSG_DONTWAIT))
+        # Without such a connection the kernel returns a listener on that port, if there is one.
+        if kind == _SOCK_DIAG_BY_FAMILY and its_ports == ports:
+            return uid, inode
+    return None
+
+
+def _from_proc(peer: Address, local: Address) -> tuple[int, int] | None:
+    """Searches the tables of all sockets for user and inode."""
+    for table in ("tcp", "tcp6"):
+        ends = [_in_table(address, ipv6=table == "tcp6") for address in (peer, local)]
+        with contextlib.suppress(OSError), open(f"/proc/self/net/{table}", encoding="ascii") as file:
+            for fields in map(str.split, file):
+                if fields[1:3] == ends:
+                    return int(fields[7]), int(fields[9])
+    return None
+
+
+def _in_table(address: Address, *, ipv6: bool) -> str:
+    packed = ip_address(address[0]).packed
+    if ipv6 and len(packed) == 4:
+        packed = bytes(10) + b"\xff\xff" + packed
+    return "".join(f"{word:08X}" for (word,) in struct.iter_unpack("=I", packed)) + f":{address[1]:04X}"

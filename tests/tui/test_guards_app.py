@@ -1,0 +1,61 @@
+"""Questions on the screen before swapped ports, and before changes without the user's configuration."""
+
+from __future__ import annotations
+
+import socket
+
+import pytest
+
+from backends.forwards import Dialer
+from tests.tui.test_changing_app import stage
+
+
+async def test_swapped_ports_are_offered_the_other_way_round(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def open_ports(*_: object) -> dict[int, tuple[str, ...]]:
+        return {80: ("0.0.0.0",)}
+
+    monkeypatch.setattr(Dialer, "_open_ports", open_ports)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        free = listener.getsockname()[1]
+    async with stage("containers") as s:
+        await s.see("toolbox")
+        await s.line(f"forward toolbox {free}:80 --all-users")
+        await s.see("Swap the ports?")
+        assert not s.app.main.forwards.open
+        await s.pilot.press("y")
+        await s.see(f"127.0.0.1:{free} here → port 80 of toolbox")
+        (opened,) = s.app.main.forwards.open.values()
+        assert opened.users is None
+
+
+@pytest.mark.parametrize(
+    ("words", "sentence"),
+    [
+        ("--local=9000 toolbox --port 80", "Forwards local port 9000 → port 80 of toolbox"),
+        ("toolbox --port 80 --port 81", "--port is given twice"),
+        ("toolbox 80 --local", "--local needs a value"),
+        ("toolbox 80 --locl 1", "not --locl"),
+    ],
+)
+async def test_the_line_shows_the_direction(words: str, sentence: str) -> None:
+    async with stage("containers") as s:
+        s.app.main.edit_command(f"forward {words}")
+        await s.pilot.press("space")
+        await s.see(sentence)
+
+
+async def test_the_first_change_without_the_configuration_is_asked_about_once() -> None:
+    async with stage() as s:
+        s.app.main.config_missing = True
+        for line in ("cp /etc/hostname webapp1:/tmp/a", "scale webapp1=5"):
+            await s.line(line)
+            await s.see("Make changes without your guards?")
+            await s.pilot.press("n")
+            await s.see("cancelled, nothing was changed")
+        assert (s.replicas("webapp1"), s.outcomes) == (3, [])
+        await s.line("scale webapp1=5")
+        await s.see("Make changes without your guards?")
+        await s.pilot.press("y")
+        await s.see("webapp1 scaled from 3 to 5")
+        await s.line("scale webapp1=6")
+        await s.see("webapp1 scaled from 5 to 6")

@@ -1,0 +1,162 @@
+"""Who may connect to a forwarded port, and what opening one does."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import socket
+from collections.abc import AsyncIterator, Iterator
+
+import pytest
+
+from backends import forwards as module
+from backends import peers
+from backends.errors import TimedOut, Unreachable
+from backends.fake import FakeServer
+from backends.forwards import Dialer, Forward, Forwards, PortsSwapped
+from backends.model import Container, Kind
+from tests.unit.cluster.test_on_fake import cluster_on
+from tui.actions.forwarding import explicit_ports
+
+linux = pytest.mark.skipif(not peers.SUPPORTED, reason="only Linux tells the user of a socket")
+root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
+NOBODY = 65534
+
+
+@contextlib.asynccontextmanager
+async def toolbox(problems: list[Forward] | None = None) -> AsyncIterator[tuple[Forwards, Container]]:
+    async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER) as cluster:
+        forwards = Forwards(cluster, (problems if problems is not None else []).append)
+        try:
+            yield forwards, next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
+        finally:
+            forwards.close()
+
+
+def socket_of(uid: int) -> socket.socket:
+    os.seteuid(uid)
+    try:
+        return socket.socket()
+    finally:
+        os.seteuid(0)
+
+
+async def get(client: socket.socket, port: int) -> bytes:
+    """Returns the page at a local port; nothing where the connection is dropped."""
+    client.connect(("127.0.0.1", port))
+    reader, writer = await asyncio.open_connection(sock=client)
+    try:
+        writer.write(b"GET / HTTP/1.1\r\n\r\n")
+        return await reader.read()
+    except ConnectionError:
+        return b""
+    finally:
+        writer.close()
+
+
+@linux
+@root
+async def test_other_users_are_refused_unless_an_option_admits_them(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("SUDO_UID", raising=False)
+    problems: list[Forward] = []
+    async with toolbox(problems) as (forwards, box):
+        private = await forwards.add(box.key, "toolbox", 80)
+        assert private.access == "root only"
+        assert [await get(socket_of(NOBODY), private.local) for _ in range(2)] == [b"", b""]
+        assert (forwards.open[private.id].refused, forwards.open[private.id].total, len(problems)) == (2, 0, 1)
+        assert f"of {peers.user_name(NOBODY)} was refused" in problems[0].problem
+        assert b"simulated page" in await get(socket.socket(), private.local)
+
+        shared = await forwards.add(box.key, "toolbox", 80, all_users=True)
+        assert shared.access == "every user of this machine"
+        assert b"simulated page" in await get(socket_of(NOBODY), shared.local)
+
+        monkeypatch.setenv("SUDO_UID", str(NOBODY))
+        under_sudo = await forwards.add(box.key, "toolbox", 80)
+        assert b"simulated page" in await get(socket_of(NOBODY), under_sudo.local)
+
+
+async def test_other_systems_say_who_can_connect(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(peers, "SUPPORTED", False)
+    async with toolbox() as (forwards, box):
+        assert (await forwards.add(box.key, "toolbox", 80)).access == "every user of this machine"
+
+
+@contextlib.contextmanager
+def connection(server: str, client: str) -> Iterator[tuple[socket.socket, peers.Address, peers.Address]]:
+    """Yields a client, and both addresses as its server sees them."""
+    with contextlib.ExitStack() as stack:
+        try:
+            family = socket.AF_INET6 if ":" in server else socket.AF_INET
+            listener = stack.enter_context(socket.create_server((server, 0), family=family))
+            ours = stack.enter_context(socket.create_connection((client, listener.getsockname()[1])))
+        except OSError:
+            pytest.skip("no IPv6 here")
+        accepted = stack.enter_context(listener.accept()[0])
+        yield ours, accepted.getpeername(), accepted.getsockname()
+
+
+@linux
+@pytest.mark.parametrize("netlink", [True, False])
+@pytest.mark.parametrize("hosts", [("127.0.0.1", "127.0.0.1"), ("127.0.0.1", "::ffff:127.0.0.1"), ("::1", "::1")])
+def test_the_user_is_known_only_while_the_socket_is_open(
+    monkeypatch: pytest.MonkeyPatch, hosts: tuple[str, str], netlink: bool
+) -> None:
+    if not netlink:
+        monkeypatch.setattr(peers, "_from_netlink", lambda *_: None)
+    with connection(*hosts) as (client, peer, local):
+        assert peers.peer_user(peer, local) == os.geteuid()
+        # A listener on the port is not taken for the client.
+        assert peers.peer_user(local, (local[0], 1)) is None
+        client.close()
+        assert peers.peer_user(peer, local) is None
+
+
+async def test_opening_connects_nowhere_and_finds_swapped_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def open_ports(*_: object) -> dict[int, tuple[str, ...]]:
+        return {8080: ("0.0.0.0",)}
+
+    monkeypatch.setattr(Dialer, "_open_ports", open_ports)
+    monkeypatch.setattr(Dialer, "_by", lambda *_: pytest.fail("it connected"))
+    async with toolbox() as (forwards, box):
+        assert (await forwards.add(box.key, "toolbox", 8080)).way
+        with pytest.raises(PortsSwapped) as swapped:
+            await forwards.add(box.key, "toolbox", 9000, 8080)
+        assert swapped.value.hint.endswith("--port 8080 --local 9000")
+        with pytest.raises(Unreachable, match=r"listens on TCP port 9000\.$"):
+            await forwards.add(box.key, "toolbox", 9000, 9001)
+
+
+@pytest.mark.parametrize(("pause", "error"), [(0, "wrote more than 4 MiB"), (60, "did not end within")])
+async def test_programs_of_a_container_are_limited(monkeypatch: pytest.MonkeyPatch, pause: int, error: str) -> None:
+    async def read(_: object) -> bytes:
+        await asyncio.sleep(pause)
+        return bytes(1 << 20)
+
+    monkeypatch.setattr(module.Program, "read", read)
+    monkeypatch.setattr(module, "_COMMAND_TIMEOUT", 0.05 if pause else 60)
+    async with toolbox() as (forwards, box):
+        with pytest.raises((Unreachable, TimedOut), match=error):
+            await Dialer(forwards._cluster, box, 80)._output("sh", "-c", "true")
+
+
+@pytest.mark.parametrize("given", [("80:8080", "", ""), ("", "80", "8080"), ("80", "", "8080")])
+def test_explicit_ports(given: tuple[str, str, str]) -> None:
+    assert explicit_ports(*given) == (80, 8080)
+
+
+@pytest.mark.parametrize(
+    ("given", "error"),
+    [
+        (("80", "81", ""), "80 and --port both"),
+        (("80:1", "", "2"), "80:1 and --local both"),
+        (("", "80:81", ""), "--port takes a port"),
+        (("", "0", ""), "--port takes a port"),
+        (("", "80", "65536"), "--local takes a port"),
+        (("", "", "80"), "--local needs the container's port"),
+    ],
+)
+def test_contradicting_ports_are_refused(given: tuple[str, str, str], error: str) -> None:
+    with pytest.raises(ValueError, match=error):
+        explicit_ports(*given)

@@ -1,0 +1,26 @@
+"""Opens a forwarded port from the screen, and offers to swap ports that were given in the wrong order."""
+
+from __future__ import annotations
+
+from backends.forwards import PortsSwapped
+from backends.model import Key, Kind
+from tui.screens.protocol import ScreenUi
+from tui.screens.yes_no import YesNo
+
+
+async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
+    """Takes the words of the call ``forward``. Raises ``BackendError``."""
+    screen.hint(f"checking port {port} of {name}")
+    try:
+        opened = await screen.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))
+    except PortsSwapped as error:
+        screen.hint("")
+        sentences = (
+            f"{error} In PORT:LOCAL the container's port comes first.",
+            f"Forward local port {port} to port {local} of {name} instead?",
+        )
+        if await YesNo.answered(screen, "Swap the ports?", sentences, "swaps them"):
+            await forward(screen, kind, id, name, local, port, all_users)
+        return
+    screen.hint(f"open to {opened.access}")
+    screen.say(f"{opened.listens} here → port {port} of {name}")

@@ -1,0 +1,19 @@
+"""The question before the first change in an image that was started without the user's configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from backends import own_container
+from tui.screens.protocol import ScreenUi
+from tui.screens.yes_no import YesNo
+
+
+async def confirm(screen: ScreenUi, proceed: Callable[[], object]) -> None:
+    """Asks whether to make changes without guards. After a yes it proceeds, and is not asked again."""
+    sentences = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
+    if await YesNo.answered(screen, "Make changes without your guards?", sentences, "continues without them"):
+        screen.config_missing = False
+        proceed()
+    else:
+        screen.hint("cancelled, nothing was changed")
