@@ -66,8 +66,11 @@ async def a_logging_service(target: Target) -> tuple[Service, Sequence[LogLine]]
 
 
 async def test_a_service_log_names_task_and_node_of_each_line(target: Target) -> None:
+    # Listed before and after: the swarm may delete an old task, or start a new one, while the log is read.
+    before = await target.engine.list(Kind.TASK)
     service, lines = await a_logging_service(target)
-    tasks = [t for t in await target.engine.list(Kind.TASK) if isinstance(t, Task) and t.service_id == service.id]
+    listed = [*before, *await target.engine.list(Kind.TASK)]
+    tasks = [t for t in listed if isinstance(t, Task) and t.service_id == service.id]
     assert {line.source for line in lines} <= {task.id for task in tasks}
     assert {line.node_id for line in lines} <= {task.node_id for task in tasks}
     assert all(line.time is not None and "\n" not in line.text for line in lines)

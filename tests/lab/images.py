@@ -1,8 +1,8 @@
 """Local images, made without a registry, the same on every node.
 
 They are one archive for ``docker load``, so that an image has the same ID on
-all nodes (``docker import`` would give each its own). The archive is kept in a
-cache folder under a name that says what it was made from.
+all nodes with the same image store (``docker import`` would give each its own).
+The archive is kept in a cache folder under a name that says what it was made from.
 """
 
 from __future__ import annotations

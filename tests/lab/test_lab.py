@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import warnings
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -55,8 +56,20 @@ def test_tasks_on_an_overlay_network_run_on_the_workers(lab: Lab) -> None:
 
 def test_an_image_is_the_same_on_every_node(lab: Lab) -> None:
     for tag in (images.BOX, images.BOX_NEXT, images.DISTROLESS, images.FULL):
-        ids = {node.docker("image", "inspect", "-f", "{{.Id}}", tag) for node in lab.engines}
-        assert len(ids) == 1
+        assert len({node.docker("image", "inspect", "-f", "{{.RootFS.Layers}}", tag) for node in lab.engines}) == 1
+        # The containerd store identifies an image by its manifest, the classic one by its configuration.
+        ids = {(node.current, node.docker("image", "inspect", "-f", "{{.Id}}", tag)) for node in lab.engines}
+        assert len(ids) == 2
+
+
+def test_the_nodes_run_an_old_and_a_current_engine(lab: Lab) -> None:
+    assert {node.current for node in lab.engines} == {True, False}
+    for node in lab.engines:
+        version, store = node.docker("info", "-f", "{{.ServerVersion}} {{.DriverStatus}}").split(maxsplit=1)
+        assert ("io.containerd.snapshotter" in store) is node.current
+        assert int(version.partition(".")[0]) >= 26 if node.current else version.startswith("20.10.")
+        if node.current and version.startswith("26."):
+            warnings.warn(f"the lab's current engine is the fallback, {version}", stacklevel=1)
 
 
 def test_the_images_hold_what_they_should(lab: Lab) -> None:
