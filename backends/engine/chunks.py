@@ -8,8 +8,12 @@ from __future__ import annotations
 
 from backends.errors import BadAnswer
 
-#: Largest plausible size of a chunk or frame of a log or of events.
-_LARGEST = 256 * 1024 * 1024
+#: Largest plausible size of a chunk: that of the largest frame. Chunks are not buffered.
+_LARGEST = 2**32 + 8
+#: Most bytes of a frame that are buffered. Engines send 32 KiB at most, some log drivers a whole line.
+FRAME_LIMIT = 1024 * 1024
+#: Most bytes of one event, stats sample or progress message.
+_JSON_LINE_LIMIT = 16 * 1024 * 1024
 _HEADER = 8
 STDOUT = "stdout"
 STDERR = "stderr"
@@ -78,25 +82,32 @@ class LineSplitter:
     """Buffer that joins pieces to whole lines."""
 
     def __init__(self) -> None:
-        self._rest: list[bytes] = []
+        self._rest = bytearray()
 
     def feed(self, data: bytes) -> bytes:
-        """Returns all whole lines so far with their newlines, or ``b""``; keeps the rest."""
+        """Returns all whole lines so far with their newlines, or ``b""``; keeps the rest. Raises ``BadAnswer`` for
+        a line that does not end."""
         head, newline, rest = data.rpartition(b"\n")
         if not newline:
-            self._rest.append(data)
+            self._rest += data
+            if len(self._rest) > _JSON_LINE_LIMIT:
+                raise BadAnswer(f"The engine's stream is garbled: a line is over {_JSON_LINE_LIMIT >> 20} MiB long.")
             return b""
-        whole = b"".join((*self._rest, head, newline))
-        self._rest = [rest] if rest else []
+        whole = b"".join((self._rest, head, newline))
+        self._rest = bytearray(rest)
         return whole
 
 
 class Frames:
     """Demultiplexer of stdout and stderr without a terminal: 8 bytes of header, stream and length, then data (Engine
-    API, "Stream format" of ``POST /containers/{id}/attach``)."""
+    API, "Stream format" of ``POST /containers/{id}/attach``). A frame over ``FRAME_LIMIT`` is returned in pieces; with
+    ``cut_mark``, only its first piece is, followed by that mark."""
 
-    def __init__(self) -> None:
+    def __init__(self, cut_mark: bytes | None = None) -> None:
+        self._cut_mark = cut_mark
         self._rest = b""
+        self._stream, self._left = STDOUT, 0
+        """Stream and missing bytes of a frame over the limit."""
 
     def feed(self, data: bytes) -> list[tuple[str, bytes]]:
         """Returns the whole frames so far. Raises ``BadAnswer`` for a malformed header."""
@@ -104,15 +115,28 @@ class Frames:
             data = self._rest + data
         frames: list[tuple[str, bytes]] = []
         position, size = 0, len(data)
-        while size - position >= _HEADER:
+        while position < size:
+            if self._left:
+                end = min(position + self._left, size)
+                if self._cut_mark is None:
+                    frames.append((self._stream, data[position:end]))
+                self._left -= end - position
+                position = end
+                continue
+            if size - position < _HEADER:
+                break
             stream = data[position]
             length = int.from_bytes(data[position + 4 : position + _HEADER], "big")
-            if stream > 3 or data[position + 1 : position + 4] != b"\0\0\0" or length > _LARGEST:
+            if stream > 3 or data[position + 1 : position + 4] != b"\0\0\0":
                 raise BadAnswer("The engine's stream is garbled: a frame has no sensible header.")
-            end = position + _HEADER + length
+            end = position + _HEADER + min(length, FRAME_LIMIT)
             if end > size:
                 break
-            frames.append((STDOUT if stream <= 1 else STDERR, data[position + _HEADER : end]))
+            self._stream, payload = STDOUT if stream <= 1 else STDERR, data[position + _HEADER : end]
+            if length > FRAME_LIMIT:
+                self._left = length - FRAME_LIMIT
+                payload += self._cut_mark or b""
+            frames.append((self._stream, payload))
             position = end
         self._rest = data[position:]
         return frames

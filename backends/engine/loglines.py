@@ -1,15 +1,16 @@
-"""Parser of log bytes: splits off time stamps and details, joins long lines again."""
+"""Parser of log bytes: splits off time stamps and details, joins long lines again, cuts overlong ones."""
 
 from __future__ import annotations
 
 import re
 from calendar import timegm
-from collections.abc import Sequence
+from codecs import getincrementaldecoder
+from collections.abc import Iterator, Sequence
 from urllib.parse import unquote_plus
 
 from backends.api import ENGINE, LogLine
 from backends.engine.answers import sentence
-from backends.engine.chunks import STDOUT, Frames, is_multiplexed
+from backends.engine.chunks import FRAME_LIMIT, STDOUT, Frames, is_multiplexed
 
 #: RFC 3339 as the engine writes it before each line: in UTC or, with some log drivers, in the zone of its machine.
 _STAMP = re.compile(rb"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) ")
@@ -22,8 +23,9 @@ _SWARM = "com.docker.swarm."
 #: Minimum size of the parts into which the engine cuts output without a newline. A shorter part without a newline is
 #: the last output of a program (moby daemon/logger/copier.go).
 _PART = 16 * 1024
-#: Length from which a line is returned in pieces, so that endless ones do not fill the memory.
-_LONGEST = 1024 * 1024
+#: Most bytes of a line. The rest of a longer one is dropped, and ``CUT`` stands in its place.
+LINE_LIMIT = 64 * 1024
+CUT = f" [line cut at {LINE_LIMIT // 1024} KiB]"
 
 
 class LogParser:
@@ -37,6 +39,8 @@ class LogParser:
         self._begun = False
         self._raw: list[bytes] = []
         self._raw_size = 0
+        self._within: _Unfinished | None = None
+        """The line that the waiting bytes continue, where they are the rest of an overlong message."""
         self._open: dict[tuple[str, str], _Unfinished] = {}
         self._second, self._epoch = (b"", b""), 0
         self._attributes: tuple[bytes, tuple[str, str, str]] = (b"", ("", "", ""))
@@ -48,7 +52,7 @@ class LogParser:
                 return []
             self._begun = True
             if is_multiplexed(data):
-                self._frames = Frames()
+                self._frames = Frames(b" [message cut]\n")
         lines: list[LogLine] = []
         if self._frames is None:
             self._plain(data, ends, lines)
@@ -62,7 +66,7 @@ class LogParser:
         """Returns the rest without a newline at the end."""
         lines: list[LogLine] = []
         self._rest(True, lines)
-        lines += [line for unfinished in self._open.values() for line in unfinished.lines()]
+        lines += [line for unfinished in self._open.values() for line in unfinished.add(b"", True)]
         self._open.clear()
         return lines
 
@@ -87,36 +91,41 @@ class LogParser:
         if rest:
             self._raw.append(rest)
             self._raw_size += len(rest)
-        if self._raw_size > _LONGEST:
-            self._rest(True, lines)
+        if self._raw_size > FRAME_LIMIT:
+            self._within = self._rest(False, lines)
 
-    def _rest(self, whole: bool, lines: list[LogLine]) -> None:
+    def _rest(self, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
         """Parses the waiting bytes without a newline as a message."""
-        if self._raw:
-            message = b"".join(self._raw)
-            self._raw, self._raw_size = [], 0
-            self._message(STDOUT, message, whole, lines)
+        if not self._raw:
+            self._within = None
+            return None
+        message = b"".join(self._raw)
+        self._raw, self._raw_size = [], 0
+        return self._message(STDOUT, message, whole, lines)
 
-    def _message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> None:
-        """Parses one message of the engine; ``whole`` if a newline ended it. Else the next part continues the line."""
-        time, nanos, rest = self._stamp(message)
-        if time is None and message.startswith(_OWN_WORDS):
-            lines.append(LogLine(None, ENGINE, sentence(_decode(message[len(_OWN_WORDS) :]))))
-            return
-        source, node, text = self._origin(rest)
-        whole = whole or len(text) < _PART
-        begun = self._open.pop((stream, source), None) if self._open else None
-        if begun is None:
-            if whole and b"\n" not in text:
-                lines.append(LogLine(time, stream, _decode(text), source, node, nanos))
-                return
-            begun = _Unfinished(time, nanos, stream, source, node)
-        begun.parts.append(text)
-        begun.size += len(text)
-        if whole or begun.size > _LONGEST:
-            lines += begun.lines()
+    def _message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
+        """Parses one message of the engine; ``whole`` if a newline ended it. Else the next part continues the line,
+        which is returned."""
+        begun, self._within = self._within, None
+        if begun is not None:
+            text = message
         else:
-            self._open[stream, source] = begun
+            time, nanos, rest = self._stamp(message)
+            if time is None and message.startswith(_OWN_WORDS):
+                lines.append(LogLine(None, ENGINE, sentence(_decode(message[len(_OWN_WORDS) : LINE_LIMIT]))))
+                return None
+            source, node, text = self._origin(rest)
+            whole = whole or len(text) < _PART
+            begun = self._open.get((stream, source)) if self._open else None
+            if begun is None:
+                if whole and len(text) <= LINE_LIMIT and b"\n" not in text:
+                    lines.append(LogLine(time, stream, _decode(text), source, node, nanos))
+                    return None
+                begun = self._open[stream, source] = _Unfinished(time, nanos, stream, source, node)
+        lines += begun.add(text, whole)
+        if whole:
+            del self._open[stream, begun.source]
+        return None if whole else begun
 
     def _stamp(self, message: bytes) -> tuple[float | None, int, bytes]:
         """Splits a message into (seconds since the epoch, nanoseconds of that second, rest)."""
@@ -149,19 +158,44 @@ class LogParser:
 
 
 class _Unfinished:
-    """Line of which the end has not arrived."""
+    """Line of which the end has not arrived. It holds ``LINE_LIMIT`` bytes at most."""
 
-    __slots__ = ("nanos", "node", "parts", "size", "source", "stream", "time")
+    __slots__ = ("_cut", "_text", "nanos", "node", "source", "stream", "time")
 
     def __init__(self, time: float | None, nanos: int, stream: str, source: str, node: str) -> None:
         self.time, self.nanos, self.stream, self.source, self.node = time, nanos, stream, source, node
-        self.parts: list[bytes] = []
-        self.size = 0
+        self._text = b""
+        self._cut = False
+        """True once its beginning was returned: the rest is dropped."""
 
-    def lines(self) -> list[LogLine]:
-        """Returns the line; several where a log driver keeps newlines inside a message."""
-        texts = enumerate(b"".join(self.parts).split(b"\n"), self.nanos)
-        return [LogLine(self.time, self.stream, _decode(text), self.source, self.node, nanos) for nanos, text in texts]
+    def add(self, data: bytes, whole: bool) -> list[LogLine]:
+        """Adds a part, the last if ``whole``. Returns the lines that are complete or have reached the limit; several
+        where a log driver keeps newlines inside a message."""
+        texts: list[str] = []
+        parts = data.split(b"\n") if b"\n" in data else [data]  # much faster than splitting
+        for number, part in enumerate(parts, 1):
+            if not self._cut:
+                self._text += part
+                texts += self._overflow()
+            if whole or number < len(parts):
+                if not self._cut:
+                    texts.append(_decode(self._text))
+                self._text, self._cut = b"", False
+        numbered = enumerate(texts, self.nanos)
+        self.nanos += len(texts)
+        return [LogLine(self.time, self.stream, text, self.source, self.node, nanos) for nanos, text in numbered]
+
+    def _overflow(self) -> Iterator[str]:
+        """Takes off what is over the limit. A progress bar is split at a carriage return, so its last state stays."""
+        while len(self._text) - self._text.endswith(b"\r") > LINE_LIMIT:
+            end = self._text.rfind(b"\r", 1, LINE_LIMIT + 1)
+            if end > 0:
+                yield _decode(self._text[:end])
+                self._text = self._text[end + 1 :]
+            else:
+                # A character that the limit splits is left out.
+                yield getincrementaldecoder("utf-8")("replace").decode(self._text[:LINE_LIMIT]) + CUT
+                self._text, self._cut = b"", True
 
 
 def _epoch(second: bytes, zone: bytes) -> int:

@@ -8,12 +8,12 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import Generic, Protocol, TypeVar
 
 import msgspec
 
-from backends.api import Json
+from backends.api import Json, LogLine
 from backends.engine.chunks import Chunked, LineSplitter
 from backends.engine.sdk import ResponseStream
 from backends.engine.threads import CREW, POLLER
@@ -24,21 +24,28 @@ from backends.wire import decode
 _T = TypeVar("_T")
 #: Maximum of items in one batch: handling them blocks the loop, and every key.
 LARGEST = 4_000
+#: Maximum bytes of log lines that wait for their reader.
+CHANNEL_BYTES = 16 * 1024 * 1024
 
 
 class Overflow(Exception):
     """Error of a full channel that may not drop items."""
 
 
+def _log_bytes(items: Iterable[object]) -> int:
+    return sum(sys.getsizeof(item.text) for item in items if isinstance(item, LogLine))
+
+
 class Channel(Generic[_T]):
     """Queue of at most ``capacity`` items between a thread and the loop that created it. ``dropping`` removes the
-    oldest of too many, and counts them; otherwise ``put`` raises ``Overflow``."""
+    oldest of too many, and counts them; otherwise ``put`` raises ``Overflow``. Log lines are also limited to
+    ``CHANNEL_BYTES``."""
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
         self._loop = asyncio.get_running_loop()
         self._capacity, self._dropping = capacity, dropping
         self._items: deque[_T] = deque()
-        self._skipped = 0
+        self._skipped = self._bytes = 0
         self._lock = threading.Lock()
         self._ready = asyncio.Event()
         self._woken = False
@@ -51,13 +58,12 @@ class Channel(Generic[_T]):
             return
         with self._lock:
             self._items.extend(items)
-            excess = len(self._items) - self._capacity
-            if excess > 0:
+            self._bytes += _log_bytes(items)
+            while len(self._items) > self._capacity or self._bytes > CHANNEL_BYTES:
                 if not self._dropping:
                     raise Overflow
-                for _ in range(excess):
-                    self._items.popleft()
-                self._skipped += excess
+                self._bytes -= _log_bytes((self._items.popleft(),))
+                self._skipped += 1
             wake = not self._woken
             self._woken = True
         if wake:
@@ -84,6 +90,7 @@ class Channel(Generic[_T]):
                         self._items.clear()
                     else:
                         items = [self._items.popleft() for _ in range(LARGEST)]
+                    self._bytes -= _log_bytes(items)
                     skipped, self._skipped = self._skipped, 0
                     return items, skipped
                 if self._error is not None:

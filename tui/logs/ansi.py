@@ -21,7 +21,7 @@ _COLOURS = {1: "err", 2: "ok", 3: "warn", 4: "accent", 5: "chg", 6: "accent", 0:
 
 
 def _apply(codes: str, colour: str, bold: bool) -> tuple[str, bool]:
-    numbers = [int(code) for code in re.split("[;:]", codes) if code] or [0]
+    numbers = [int(code[-9:]) for code in re.split("[;:]", codes) if code] or [0]
     skip = 0
     for position, number in enumerate(numbers):
         if skip:
@@ -64,3 +64,10 @@ def strip(text: str) -> str:
     if "\x1b" not in text and "\x9b" not in text:
         return text
     return _ESCAPE.sub("", text)
+
+
+def last_state(text: str) -> str:
+    """Of a line that was rewritten after carriage returns, as progress bars do, the last text that was visible."""
+    if "\r" not in text:
+        return text
+    return next((state for state in reversed(text.split("\r")) if strip(state).strip()), "")

@@ -9,6 +9,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
 from dataclasses import dataclass
+from sys import getsizeof
 
 from backends.api import LogBatch, LogLine
 from tui.logs.ansi import strip
@@ -17,6 +18,8 @@ from tui.logs.search import Search, search
 #: Seconds that a new line may be late and still stand where its time says. Later ones stand where they came: the clock
 #: of their node is wrong, and nobody who follows the end of the log would see them.
 LATE = 1.0
+#: Most bytes of memory that the texts of one log take.
+MAX_BYTES = 64 * 1024 * 1024
 
 
 @dataclass(eq=False, slots=True)
@@ -34,8 +37,8 @@ Entry = LogLine | LogNote
 class LogBuffer:
     """A bounded list of entries with a view of it.
 
-    ``limit`` lines are kept. The view is the whole list, or the indices of what is shown with ``only_hits`` or
-    with some sources hidden. Indices are of the whole log: entry ``first`` is the oldest kept.
+    ``limit`` lines and ``MAX_BYTES`` are kept. The view is the whole list, or the indices of what is shown with
+    ``only_hits`` or with some sources hidden. Indices are of the whole log: entry ``first`` is the oldest kept.
     """
 
     def __init__(self, limit: int = 100_000) -> None:
@@ -44,6 +47,9 @@ class LogBuffer:
         self._entries: list[Entry] = []
         self._shown: list[int] | None = None
         self.first = 0
+        self._bytes = 0
+        self.dropped = 0
+        """Number of old lines that made room for new ones."""
         self.skipped = 0
         self.received = 0
         self.hits: list[int] = []
@@ -113,6 +119,7 @@ class LogBuffer:
             self.skipped += batch.skipped
             self.mark(f"▲ {batch.skipped:,} lines skipped: the log is too fast", "warn")
         self.received += len(batch.lines)
+        self._bytes += sum(getsizeof(line.text) for line in batch.lines)
         for line in batch.lines:
             if line.source not in self.sources:
                 self.sources[line.source] = line.node_id
@@ -170,10 +177,15 @@ class LogBuffer:
         return note
 
     def _trim(self) -> None:
-        if len(self._entries) <= self._limit + self._block:
+        if len(self._entries) <= self._limit + self._block and self._bytes <= MAX_BYTES:
             return
         self.arrange()
-        gone = len(self._entries) - self._limit
+        gone, excess, room = 0, len(self._entries) - self._limit, MAX_BYTES * 9 // 10
+        while gone < excess or self._bytes > room:
+            if isinstance(entry := self._entries[gone], LogLine):
+                self._bytes -= getsizeof(entry.text)
+                self.dropped += 1
+            gone += 1
         del self._entries[:gone], self._times[:gone]
         self.first += gone
         self._arranged -= gone
@@ -186,7 +198,7 @@ class LogBuffer:
         self.first += len(self._entries)
         self._entries.clear()
         self._times.clear()
-        self._arranged = 0
+        self._arranged = self._bytes = self.dropped = 0
         self.hits.clear()
         if self._shown is not None:
             self._shown = []

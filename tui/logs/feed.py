@@ -312,18 +312,22 @@ class LogFeed:
         """The newest line of each task on the nodes that answer; ``None`` where the manager does not. It is asked by
         following: after a cut cable a manager may refuse to ask a node, and yet pass on what is followed.
         Raises ``NotFound`` once it was removed."""
-        found: list[LogLine] = []
+        first: dict[str, LogLine] = {}
+        last: dict[str, LogLine] = {}
         loop, writing = asyncio.get_running_loop(), self._writing()
         try:
             async with asyncio.timeout(ANSWER) as limit:
                 async with self._cluster.logs(self._key, replace(self._options, tail=1)) as batches:
                     enough = loop.time() + LOOK
                     async for batch in batches:
-                        found += [line for line in batch.lines if line.time is not None]
-                        if writing <= {line.node_id for line in found}:
+                        for line in batch.lines:
+                            if line.time is not None:
+                                first.setdefault(line.source, line)
+                                last[line.source] = line
+                        if writing <= {line.node_id for line in last.values()}:
                             limit.reschedule(enough)
         except TimeoutError:
-            return found
+            return [*first.values(), *last.values()]
         except NotFound:
             raise
         except BackendError:

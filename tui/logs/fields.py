@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -15,10 +15,15 @@ from tui.text.span import Line, Span
 LEVELS = ("level", "lvl", "severity", "levelname", "log.level", "@l")
 _MESSAGES = ("message", "msg", "@message", "@m")
 _TIMES = ("time", "ts", "timestamp", "@timestamp", "@t")
+#: A date with a time of day, or seconds since the epoch from 2001 to 2033, also in thousandths down to nanoseconds.
+_TIME_STAMP = re.compile(
+    r"\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)? ?(?:Z|UTC|[+-]\d\d(?::?\d\d)?(?: [A-Z]{3,5})?)?"
+    r"|1\d{9}(?:\d{3}){0,3}(?:\.\d+)?|1\.\d+[eE]\+?0?9"
+)
 #: Levels as numbers: pino and bunyan.
 _NUMBERS = {"10": "trace", "20": "debug", "30": "info", "40": "warn", "50": "error", "60": "fatal"}
-#: Longer lines are shown as they are.
-_LONGEST = 32 * 1024
+#: Longer lines, and those with longer paths to a field, are shown as they are.
+_LONGEST, _LONGEST_PATH = 32 * 1024, 200
 
 _LEVEL = re.compile(
     r"^\W{0,3}(?:[\dTZ:.,+/ -]{8,40})?\W{0,2}(?:level=)?"
@@ -42,47 +47,80 @@ def level(text: str) -> str:
     return STYLES[match["word"][:3].lower()] if match else ""
 
 
+class _Object(list[tuple[str, Any]]):
+    """A JSON object as its pairs, so that repeated keys stay."""
+
+
+class _Number(str):
+    """A JSON number as it was written."""
+
+    __slots__ = ()
+
+
+_DECODER = json.JSONDecoder(object_pairs_hook=_Object, parse_int=_Number, parse_float=_Number, parse_constant=_Number)
+
+
 def readable(text: str) -> Line | None:
-    """A structured line as level, message, then the other fields; ``None`` for any other line. Its time is left out:
-    that of the engine stands before each line."""
-    found = _fields(text.strip()) if len(text) <= _LONGEST else None
-    if not found:
+    """A structured line as level, message, then all other fields as they were written; ``None`` for any other line.
+    Only its time stamp is left out: that of the engine stands before each line."""
+    fields = _fields(text.strip()) if len(text) <= _LONGEST else None
+    if not fields:
         return None
-    word, message = (next((found.pop(name) for name in names if name in found), "") for names in (LEVELS, _MESSAGES))
-    for name in _TIMES:
-        found.pop(name, None)
+    word, message = _take(fields, LEVELS), _take(fields, _MESSAGES)
+    _take(fields, _TIMES, _TIME_STAMP.fullmatch)
     word = _NUMBERS.get(word, word).upper()
     style = STYLES.get(word[:3].lower(), "")
     spans: list[Span] = [(f"{word:<5} ", style)] if word else []
     spans.append((message, style))
-    for name, value in found.items():
+    for name, value in fields:
         shown = json.dumps(value, ensure_ascii=False) if not value or " " in value or "\n" in value else value
         spans += [(f"  {name}=", "muted"), (shown, "")]
     return tuple((strip(part), own) for part, own in spans)
 
 
-def _fields(text: str) -> dict[str, str] | None:
+def _take(fields: list[tuple[str, str]], names: Sequence[str], fits: Callable[[str], object] = bool) -> str:
+    """Removes the first field with one of ``names`` whose value fits, and returns that value."""
+    for wanted in names:
+        for index, (name, value) in enumerate(fields):
+            if name == wanted and fits(value):
+                del fields[index]
+                return value
+    return ""
+
+
+def _fields(text: str) -> list[tuple[str, str]] | None:
     if text.startswith("{") and text.endswith("}"):
         with suppress(ValueError, RecursionError):
-            return dict(_flat(json.loads(text)))
-    out: dict[str, str] = {}
+            return list(_flat(_DECODER.decode(text)))
+    out: list[tuple[str, str]] = []
     at = 0
     while at < len(text):
         pair = _PAIR.match(text, at)
         if pair is None:
             return None
-        out[pair[1]] = pair[3] or _unescaped(pair[2] or "")
+        out.append((pair[1], pair[3] or _unescaped(pair[2] or "")))
         at = pair.end()
-    return out if any(name in out for name in (*LEVELS, *_MESSAGES)) else None
+    return out if any(name in LEVELS or name in _MESSAGES for name, _ in out) else None
 
 
-def _flat(found: Mapping[str, Any], before: str = "") -> Iterator[tuple[str, str]]:
-    """The fields within fields by their path: ``request.method``."""
-    for name, value in found.items():
-        if isinstance(value, dict) and value:
+def _flat(pairs: _Object, before: str = "") -> Iterator[tuple[str, str]]:
+    """The fields within fields by their path: ``request.method``. Raises ``ValueError`` for overlong paths, which would
+    multiply the size of the line."""
+    if len(before) > _LONGEST_PATH:
+        raise ValueError(before)
+    for name, value in pairs:
+        if isinstance(value, _Object) and value:
             yield from _flat(value, f"{before}{name}.")
         else:
-            yield before + name, value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+            yield before + name, value if isinstance(value, str) else _json(value)
+
+
+def _json(value: object) -> str:
+    if isinstance(value, _Object):
+        return "{" + ",".join([f"{_json(name)}:{_json(inner)}" for name, inner in value]) + "}"
+    if isinstance(value, list):
+        return "[" + ",".join([_json(inner) for inner in value]) + "]"
+    return value if isinstance(value, _Number) else json.dumps(value, ensure_ascii=False)
 
 
 def _unescaped(text: str) -> str:

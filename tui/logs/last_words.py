@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from types import MappingProxyType
@@ -11,13 +12,15 @@ from backends.api import ENGINE, Cluster, LogBatch, LogOptions
 from backends.errors import BackendError, NotFound
 from backends.model import Key, Kind, Task
 from tui.details.errors import LOG_LINES, LastWords
-from tui.logs.ansi import strip
+from tui.logs.ansi import last_state, strip
 from tui.logs.fields import readable
 from tui.logs.unreadable import unreadable
 from tui.text.span import plain
 
 #: Seconds that the end of a log is waited for, and logs that are remembered.
 READ, KEPT = 8.0, 200
+#: Most characters of each line.
+MAX_LENGTH = 2_000
 _OPTIONS = LogOptions(follow=False, tail=LOG_LINES)
 
 
@@ -81,8 +84,8 @@ async def last_words(cluster: Cluster, task: Task) -> LastWords:
 
 async def _end(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) -> LastWords:
     """Raises ``NotFound`` where it is gone."""
-    lines: list[str] = []
-    said: list[str] = []
+    lines: deque[str] = deque(maxlen=LOG_LINES)
+    said: deque[str] = deque(maxlen=LOG_LINES)
     problem = ""
     try:
         async with asyncio.timeout(READ), log as batches:
@@ -95,5 +98,10 @@ async def _end(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) -> Las
         raise
     except BackendError as error:
         problem = f"its log cannot be read: {error}"
-    shown = (plain(found) if (found := readable(text)) else strip(text) for text in lines[-LOG_LINES:])
-    return LastWords(tuple(shown), "" if lines else problem or " ".join(said))
+    return LastWords(tuple(map(_shown, lines)), "" if lines else problem or _shown(" ".join(said)))
+
+
+def _shown(text: str) -> str:
+    text = last_state(text)
+    text = plain(fields) if (fields := readable(text)) else strip(text)
+    return text if len(text) <= MAX_LENGTH else f"{text[:MAX_LENGTH]} [line cut; the log has more]"

@@ -10,13 +10,16 @@ from dataclasses import dataclass, field
 from backends.api import LogLine
 from backends.model import Snapshot
 from tui.details.container import container_name
-from tui.logs.ansi import spans, strip
+from tui.logs.ansi import last_state, spans, strip
 from tui.logs.buffer import Entry, LogNote
 from tui.logs.fields import level, readable
 from tui.text.clean import clean
 from tui.text.fit import cut_line, width
 from tui.text.search import CURRENT, HIT, marked
 from tui.text.span import Line, Span, plain
+
+#: Characters of a line that are laid out where it gets one row; enough for one that is mostly escape sequences.
+_UNWRAPPED = 4096
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +35,7 @@ class LogLook:
     """80 columns: seconds without fractions."""
     ascii: bool = False
     raw: bool = False
-    """Structured lines as they are."""
+    """Structured and rewritten lines as they are."""
     local: Callable[[float], time.struct_time] = time.localtime
 
 
@@ -102,8 +105,10 @@ def rows(
         label = clean(label)
         head.append((label[: look.source_width].ljust(look.source_width) + "  ", style))
     taken = sum(width(text) for text, _ in head)
-    raw = entry.text
+    raw = entry.text if look.raw else last_state(entry.text)
     fields = None if look.raw else readable(raw)
+    if not look.wrap:
+        raw = raw[: max(_UNWRAPPED, columns * 4)]
     style = level(strip(raw)) if fields is None else ""
     body: Line = tuple(
         (clean(text), f"{style} {own}".strip() if own != style else own) for text, own in fields or spans(raw)

@@ -12,22 +12,6 @@ from backends.api import LogLine
 REMEMBERED = 50_000
 
 
-class _Part:
-    """Some of the lines that came, one after another. Names are made of them when they are first asked for: most logs
-    never send a line again."""
-
-    def __init__(self) -> None:
-        self.lines: list[LogLine] = []
-        self._names: set[int] = set()
-        self._named = 0
-
-    def has(self, line: LogLine) -> bool:
-        if self._named < len(self.lines):
-            self._names.update(map(_name, self.lines[self._named :]))
-            self._named = len(self.lines)
-        return _name(line) in self._names
-
-
 def _name(line: LogLine) -> int:
     return hash((line.source, line.stream, line.time, line.nanos, line.text))
 
@@ -38,7 +22,9 @@ class SeenLines:
 
     def __init__(self, remembered: int = REMEMBERED) -> None:
         self._remembered = remembered
-        self._young, self._old = _Part(), _Part()
+        self._young: set[int] = set()
+        self._old: set[int] = set()
+        """Hashes of lines: no text is kept."""
         self._turned: dict[str, float] = {}
         """``newest`` when the young became the old."""
         self._forgotten: dict[str, float] = {}
@@ -54,16 +40,16 @@ class SeenLines:
         for line in lines:
             time, source = line.time, line.source
             if time is not None:
-                newest = self.newest.get(source)
+                name, newest = _name(line), self.newest.get(source)
                 if newest is None:
                     self.first[source] = self.newest[source] = time
                 elif time > newest:
                     self.newest[source] = time
-                elif time <= self._forgotten.get(source, -inf) or self._young.has(line) or self._old.has(line):
+                elif time <= self._forgotten.get(source, -inf) or name in self._young or name in self._old:
                     continue
-                self._young.lines.append(line)
+                self._young.add(name)
             found.append(line)
-        if len(self._young.lines) >= self._remembered:
-            self._old, self._young = self._young, _Part()
+        if len(self._young) >= self._remembered:
+            self._old, self._young = self._young, set()
             self._forgotten, self._turned = self._turned, dict(self.newest)
         return tuple(found)

@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from backends.api import LogLine
-from backends.engine.chunks import Chunked, Frames, LineSplitter
-from backends.engine.loglines import LogParser
+from backends.engine.chunks import FRAME_LIMIT, Chunked, Frames, LineSplitter
+from backends.engine.loglines import CUT, LINE_LIMIT, LogParser
 from backends.errors import BadAnswer
 
 STAMP = b"2026-11-24T10:00:00.500000000Z "
@@ -164,11 +164,43 @@ def test_a_newline_inside_a_message_begins_a_line_of_the_same_moment() -> None:
     assert lines == [LogLine(TIME, "stdout", "one", "c1"), LogLine(TIME, "stdout", "two", "c1")]
 
 
-def test_an_endless_line_comes_in_pieces() -> None:
+@pytest.mark.parametrize("terminal", [True, False])
+@pytest.mark.parametrize("size", [LINE_LIMIT, LINE_LIMIT + 1, FRAME_LIMIT - 31, FRAME_LIMIT, 3 * FRAME_LIMIT])
+def test_a_line_in_one_message_is_cut_at_the_limit(terminal: bool, size: int) -> None:
+    messages = [STAMP + b"x" * size + b"\n", STAMP + b"next\n"]
+    data = chunked(*(message if terminal else frame(1, message) for message in messages))
+    texts = [line.text for line in unchunked(LogParser(), data, [50_000])]
+    assert texts == ["x" * LINE_LIMIT + (CUT if size > LINE_LIMIT else ""), "next"]
+
+
+def test_an_endless_line_is_shown_cut_before_it_ends() -> None:
     parser = LogParser()
-    lines = [line for _ in range(200) for line in parser.feed(frame(1, STAMP + b"x" * 16384))]
-    assert lines
-    assert sum(len(line.text) for line in lines) > 1_000_000
+    (line,) = [line for _ in range(200) for line in parser.feed(frame(1, STAMP + "€".encode() * 6000))]
+    assert line.text == "€" * (LINE_LIMIT // 3) + CUT
+    assert parser.finish() == []
+
+
+def test_a_long_progress_bar_keeps_its_last_state() -> None:
+    data = b"".join(b"\rload %d" % number for number in range(30_000)) + b"\n"
+    parser = LogParser()
+    lines = [line for part in cut(data, [16384]) for line in parser.feed(frame(1, STAMP + part))]
+    assert max(len(line.text) for line in lines) <= LINE_LIMIT
+    assert "\r".join(line.text for line in lines) + "\n" == data.decode()
+
+
+def test_output_of_a_command_in_a_large_frame_is_passed_on_whole() -> None:
+    payload, frames = bytes(range(256)) * 10_000, Frames()
+    pieces = [piece for part in cut(frame(2, payload) + frame(1, b"end"), [50_000]) for piece in frames.feed(part)]
+    assert b"".join(data for stream, data in pieces if stream == "stderr") == payload
+    assert pieces[-1] == ("stdout", b"end")
+    assert max(len(data) for _, data in pieces) <= FRAME_LIMIT
+
+
+def test_an_endless_line_of_json_is_a_bad_answer() -> None:
+    lines = LineSplitter()
+    lines.feed(bytes(16 * 1024 * 1024))
+    with pytest.raises(BadAnswer, match="over 16 MiB"):
+        lines.feed(b"x")
 
 
 @pytest.mark.parametrize("data", [frame(1, STAMP + b"x" * 16384), STAMP + b"unfinished"])

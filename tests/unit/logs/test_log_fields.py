@@ -20,7 +20,7 @@ ORDER = json.dumps(
     | {"request": {"method": "GET"}}
 )
 FINE = '{"severity":"INFO","message":"fine","status":200,"took":"12ms"}'
-LOGFMT = 'ts=1 lvl=warn msg="pool is \\"full\\"" used=19 of=20'
+LOGFMT = 'ts=1700000000 lvl=warn msg="pool is \\"full\\"" used=19 of=20'
 PLAIN = "2026-11-24 10:00:00 WARNING status code 5xx, a->b"
 
 
@@ -44,6 +44,32 @@ def test_any_other_line_stays_as_it_is(line: str) -> None:
     assert "".join(plain(row) for row in rows(LogLine(None, "stdout", line), LogLook(times=False), 9999)).startswith(
         line[:9000]
     )
+
+
+@pytest.mark.parametrize(
+    ("line", "shown"),
+    [
+        ("level=info msg=done time=35ms tag=a tag=b", "INFO  done  time=35ms  tag=a  tag=b"),
+        (
+            '{"level":"info","ts":1700000000,"msg":"slow","time":"2.5s","sum":12345678901234567890.12}',
+            "INFO  slow  time=2.5s  sum=12345678901234567890.12",
+        ),
+        ('{"msg":"a","msg":"b","message":"c","level":"","ts":12}', 'c  msg=a  msg=b  level=""  ts=12'),
+        ('{"msg":"m","a":{"b":1.10},"a.b":1e400,"c":-0,"d":null,"e":{}}', "m  a.b=1.10  a.b=1e400  c=-0  d=null  e={}"),
+        ('{"msg":"m","all":[0.10,"x",{"k":1,"k":2.0}]}', 'm  all=[0.10,"x",{"k":1,"k":2.0}]'),
+        ('{"msg":"m","n":' + "9" * 4400 + "}", "m  n=" + "9" * 4400),
+        ('time="2026-11-24T10:00:00.5+02:00" msg=due timestamp=1800000000', "due  timestamp=1800000000"),
+        ('{"ts":1.7e+09,"msg":"m"}', "m"),
+        ('{"time":1700000000123,"msg":"m"}', "m"),
+        ("load 10%\rload 50%\rload 100%", "load 100%"),
+        ("load 10%\rload 100%\r\x1b[K\r", "load 100%"),
+        ("\x1b[" + "1" * 5000 + "mtext", "text"),
+    ],
+    ids=lambda value: value[:20],
+)
+def test_a_readable_line_drops_no_field_and_rounds_no_number(line: str, shown: str) -> None:
+    (row,) = rows(LogLine(None, "stdout", line), LogLook(times=False), 9999)
+    assert plain(row) == shown
 
 
 def test_lines_are_shown_raw_where_that_is_wanted() -> None:

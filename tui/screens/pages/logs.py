@@ -345,6 +345,8 @@ class LogsPage(TextPage):
         words = [] if over or (not self.view.follow and self.size.width < 100) else [rate]
         # The buffer keeps marks as well.
         words.append(f"{plural(min(self.buffer.kept, self.buffer.received), 'line')} kept")
+        if self.buffer.dropped:
+            words[-1] = f"last {words[-1]}"
         oldest = self.buffer[0] if len(self.buffer) else None
         if isinstance(oldest, LogLine) and oldest.time is not None:
             words.append(f"since {stamp(oldest.time, LogLook(narrow=True))}")
