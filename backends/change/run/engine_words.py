@@ -33,6 +33,7 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
     ),
     (r"network \S+ not found", "network", "", "the name of a network of the swarm"),
     (r"cannot be used with services", "network", "", "an overlay network"),
+    (r"configuration network \S+ does not exist", "config-from", "", "create it on this node too, with --config-only"),
     (r"not manually attachable", "NETWORK", "", "a network created with --attachable"),
     (r"secret not found|secret '(?P<name>[^']+)' is in use", "secret", "", ""),
     (r"config not found|config '(?P<name>[^']+)' is in use", "config", "", ""),
