@@ -271,9 +271,11 @@ class SdkEngine:
         from backends.engine.streams import LOG_CAPACITY, SampleParser
 
         def good(lines: Sequence[Json], skipped: int) -> Sequence[Json]:
-            told = next((line["error"] for line in lines if isinstance(line, dict) and line.get("error")), None)
-            if told is not None:
-                raise answers.refusal(500, str(told))
+            for line in lines:
+                # ``error`` is deprecated for ``errorDetail``; engines send either, or both.
+                if isinstance(line, dict) and (error := line.get("errorDetail") or line.get("error")):
+                    message = error.get("message") if isinstance(error, dict) else None
+                    raise answers.refusal(500, str(message or line.get("error") or error))
             return lines
 
         async with self._stream(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
+
 import pytest
 
 from backends.change.run.progress import Layers, pull
@@ -9,6 +11,7 @@ from backends.change.steps import ApiCall
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError
+from backends.fake.routes import images
 from backends.fake.server import FakeServer
 from backends.transport.base import transport_for
 
@@ -42,4 +45,20 @@ async def test_a_pull_is_followed_to_its_end() -> None:
         # WHEN no registry has it, THEN that is an error
         with pytest.raises(BackendError, match="Pull access denied"):
             await pull(engine, ApiCall("POST", "/images/create?fromImage=nosuch&tag=1"), told.append)
+        await engine.aclose()
+
+
+@pytest.mark.parametrize(
+    "line", [b'{"error":"no space left"}', b'{"errorDetail":{"message":"no space left"}}'], ids=["error", "errorDetail"]
+)
+async def test_a_pull_that_fails_midway_is_an_error(line: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def stream(*_: object) -> AsyncIterator[bytes]:
+        yield b'{"status":"Pulling from lab/new"}\r\n' + line + b"\r\n"
+
+    monkeypatch.setattr(images, "_pulled", stream)
+    async with FakeServer("plain") as server:
+        engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
+        await engine.connect()
+        with pytest.raises(BackendError, match="o space left"):
+            await pull(engine, ApiCall("POST", "/images/create?fromImage=lab%2Fnew&tag=2"), lambda _: None)
         await engine.aclose()
