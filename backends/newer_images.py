@@ -39,18 +39,18 @@ async def compare(cluster: Cluster, things: Collection[Service | Container | Ima
     gate = asyncio.Semaphore(_AT_ONCE)
 
     async def one(thing: Service | Container | Image) -> Compared:
-        reference = (thing.moving_tag or thing.name) if isinstance(thing, Image) else thing.image
-        image = with_tag(short_image(reference))
+        name = (thing.moving_tag or thing.name) if isinstance(thing, Image) else thing.name
+        image = with_tag(short_image(name if isinstance(thing, Image) else thing.image))
         try:
             async with gate:
                 used, problem = await _digests(cluster, thing, image)
                 if not used:
-                    return Compared(thing.name, image, problem=problem)
-                return Compared(thing.name, image, newer=await _of_registry(cluster, image) not in used)
+                    return Compared(name, image, problem=problem)
+                return Compared(name, image, newer=await _of_registry(cluster, image) not in used)
         except BadCommand as error:
-            return Compared(thing.name, image, problem=error.errors[0].sentence.rstrip("."))
+            return Compared(name, image, problem=error.errors[0].sentence.rstrip("."))
         except BackendError as error:
-            return Compared(thing.name, image, problem=str(error).rstrip("."))
+            return Compared(name, image, problem=str(error).rstrip("."))
 
     return tuple(await asyncio.gather(*map(one, things)))
 

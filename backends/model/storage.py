@@ -38,6 +38,8 @@ class Image(Value, frozen=True, kw_only=True):
     digests: tuple[str, ...] = ()
     ancestors: tuple[str, ...] = ()
     """IDs of the images that it was built on, its parent first. Those without a name are not listed themselves."""
+    ancestor_missing: bool = False
+    """True where the oldest of them has a parent that was removed, which the containerd store allows."""
     size: int = 0
     labels: dict[str, str] = {}
     created: float | None = None

@@ -190,7 +190,7 @@ class ImageStore:
             self.kept[image_id] = reason
         else:
             self._delete(image_id)
-        for parent in self._unnamed_parents(image_id) if count <= 1 else ():
+        for parent in self._unnamed_parents(image_id) if count <= 1 and self._has_all_ancestors(image_id) else ():
             self._delete(parent)
         return ""
 
@@ -201,6 +201,10 @@ class ImageStore:
         if not _tag(name) or all(_tag(other) in ("", _tag(name)) for other in siblings):
             return siblings
         return [other for other in siblings if _tag(other) == _tag(name)]
+
+    def _has_all_ancestors(self, image_id: str) -> bool:
+        image = self._images[image_id]
+        return not image.ancestor_missing and all(id in self.names for id in image.ancestors)
 
     def _unnamed_parents(self, image_id: str) -> Iterable[str]:
         while self._prune_parents and (image_id := self._parents.get(image_id, "")) in self.names:
