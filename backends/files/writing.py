@@ -257,13 +257,18 @@ class _Upload:
             self._state = f"{before} Old files may be replaced or missing; the complete copy is kept in {kept}.".strip()
         else:
             self._state = f"{before} A part of it may be in {self._path}.".strip()
-        try:
-            links = {path: self._staged(path) for path in regular}
-            await self._send((self._header(path, path, links.get(path, "")), None) for path in paths)
-        except ApiError as error:
-            if len(paths) == 1 and any(cause in error.original.lower() for cause in ("unlinkat", "remove ")):
-                self._state, self._stages = before, stages  # the old file could not even be removed
-            raise
+        links = {path: self._staged(path) for path in regular}
+        for retries in (2, 1, 0):
+            try:
+                await self._send((self._header(path, path, links.get(path, "")), None) for path in paths)
+                break
+            except ApiError as error:
+                text = error.original.lower()
+                if retries and ("file exists" in text or "no such file" in text):
+                    continue  # a copy through another container of the same volume came between removing and linking
+                if len(paths) == 1 and ("unlinkat " in text or "remove " in text):
+                    self._state, self._stages = before, stages  # the old file could not even be removed
+                raise
         self._stages = stages
         return True
 

@@ -124,6 +124,7 @@ _CASES = [
 ]
 
 
+@pytest.mark.parametrize("node", ["manager1"], indirect=True)  # the clients decide this, not the engine
 @pytest.mark.parametrize("into", [True, False])
 async def test_paths_mean_what_they_mean_to_docker_cp(bench: Bench, tmp_path: Path, into: bool) -> None:
     here, there = str(tmp_path), f"/tmp/{into}"

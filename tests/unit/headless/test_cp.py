@@ -186,6 +186,23 @@ async def test_a_failure_after_staging_says_what_may_be_lost(
         assert await text_of(connection, name, "/etc/passwd") == b"new"
 
 
+async def test_a_link_that_collides_with_another_copy_is_made_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "in").write_text("new")
+    write, calls = SdkEngine.write_files, itertools.count(1)
+
+    async def colliding(engine: SdkEngine, *arguments: Any, over_folders: bool = False) -> None:
+        if next(calls) == 3:
+            raise ApiError("link a b: file exists", status=500)
+        await write(engine, *arguments, over_folders=over_folders)
+
+    monkeypatch.setattr(SdkEngine, "write_files", colliding)
+    async with connected() as connection:
+        await cp.run(connection, Arguments("cp", words=(str(tmp_path / "in"), "cert-watcher:/etc/passwd")))
+        assert await text_of(connection, "cert-watcher", "/etc/passwd") == b"new"
+
+
 async def test_production_overwrites_only_with_the_name(tmp_path: Path) -> None:
     source = tmp_path / "f"
     source.write_text("first")
