@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import islice
 from pathlib import Path
 
 import yaml
@@ -46,8 +47,8 @@ _SERVICE_KEYS = (
 )
 #: libyaml reads a large file many times faster.
 LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
-#: Characters of a CLI message that are kept; it may repeat a whole value.
-_MAX_MESSAGE = 1000
+#: Characters that are shown of a line, and of a CLI message, which may repeat a whole value.
+_MAX_SHOWN = 1000
 _MAX_WARNINGS = 50
 _TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
 
@@ -65,15 +66,15 @@ class ComposeFile:
 
     def at(self, line: int, column: int = 0) -> FilePlace:
         """The place of a line, counted from 1."""
-        lines = tuple(self.text.splitlines())
-        return FilePlace(self.path, max(1, min(line, len(lines))), column, lines)
+        lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in self.text.splitlines())
+        return FilePlace(self.path, max(1, min(line, len(lines))), min(column, _MAX_SHOWN), lines)
 
 
 def explained(message: str, files: Sequence[ComposeFile]) -> FlagError:
     """An error of the docker CLI in its own words, with its line in the first file that has it."""
     text = " ".join(message.split()).removeprefix("Error: ")
-    if len(text) > _MAX_MESSAGE:
-        text = f"{text[: _MAX_MESSAGE // 2]}…{text[-_MAX_MESSAGE // 2 :]}"
+    if len(text) > _MAX_SHOWN:
+        text = f"{text[: _MAX_SHOWN // 2]}…{text[-_MAX_SHOWN // 2 :]}"
     for file in files:
         try:
             root = yaml.compose(file.text, LOADER)
@@ -206,38 +207,42 @@ def _each(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
                 yield from _each(value, path[1:])
 
 
-def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
+def _scalars(node: yaml.Node | None, *, keys: bool = True) -> Iterator[yaml.ScalarNode]:
     if isinstance(node, yaml.ScalarNode):
         yield node
     elif node is not None:
         for one in node.value:
-            for part in one if isinstance(one, tuple) else (one,):
-                yield from _scalars(part)
+            for part in one[0 if keys else 1 :] if isinstance(one, tuple) else (one,):
+                yield from _scalars(part, keys=keys)
 
 
 def silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     """Sentences on variables that are not set, and on empty values that the CLI fills from our environment."""
-    warnings = list(dict.fromkeys(_silent_values(file, environ)))
+    warnings = list(islice(_silent_values(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]
     if len(warnings) > _MAX_WARNINGS:
-        yield f"{len(warnings) - _MAX_WARNINGS} more variables are not set or are filled in."
+        yield "More variables are not set or are filled in."
 
 
 def _silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
-    for number, line in enumerate(file.text.splitlines(), 1):
-        for found in () if line.lstrip().startswith("#") else _VARIABLE.finditer(line):
-            name = found["bare"] or found["name"]
-            if name and name not in environ and not found["more"]:
-                yield f"Line {number}: {name} is not set, and becomes empty."
-    for service, name, node in _empty_variables(file):
+    root, lines = _root(file), file.text.splitlines()
+    # Keys and comments have no variables; an alias is the same node again.
+    for node in dict.fromkeys(_scalars(root, keys=False)):
+        uses = {use["bare"] or use["name"]: use[0] for use in _VARIABLE.finditer(node.value) if not use["more"]}
+        for name, text in uses.items():
+            if name and name not in environ:
+                first, last = node.start_mark.line, node.end_mark.line
+                number = next((n for n, line in enumerate(lines[first : last + 1], first) if text in line), first)
+                yield f"Line {number + 1}: {name} is not set, and becomes empty."
+    for service, name, node in _empty_variables(root):
         if environ.get(name):
             place = f"Line {node.start_mark.line + 1}: {name} of {service}"
             yield f"{place} is empty: docker fills in your own variable of that name."
 
 
-def _empty_variables(file: ComposeFile) -> Iterator[tuple[str, str, yaml.Node]]:
+def _empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.Node]]:
     """Service, name and node of each variable without a value, in the mapping form and in the list form."""
-    for name, service in _pairs(_member(_root(file), "services")):
+    for name, service in _pairs(_member(root, "services")):
         environment = _member(service, "environment")
         for key, value in _pairs(environment):
             if value.value == "" or value.tag.endswith(":null"):

@@ -102,6 +102,11 @@ def test_silent_values_are_told() -> None:
     assert "en_GB" not in " ".join(told)
 
 
+def test_only_values_have_variables() -> None:
+    file = ComposeFile("a.yaml", "x-a: {k$KEY: 1}  # $COMMENT\nx-b: |\n  one\n  # $VALUE\n")
+    assert list(silent_values(file, {})) == ["Line 4: VALUE is not set, and becomes empty."]
+
+
 @pytest.mark.parametrize("environment", ["[PASSWORD=]", "[PASSWORD]", "{PASSWORD: ~}", "{PASSWORD: }"])
 def test_an_empty_variable_is_reported_in_every_form(environment: str) -> None:
     file = ComposeFile("a.yaml", f"services:\n  db:\n    environment: {environment}\n")
