@@ -260,6 +260,8 @@ class Forward:
     """False where other machines may reach it."""
     refused: int = 0
     """Number of connections that were refused because of their user."""
+    last_refused: bool = False
+    """True if ``problem`` is such a refusal."""
     now: int = 0
     """Number of open connections."""
     total: int = 0
@@ -374,7 +376,7 @@ class Forwards:
             return True
         whose = "that closed before its user was known" if uid is None else f"of {peers.user_name(uid)}"
         problem = f"A connection {whose} was refused: the port is open to {forward.access}. --all-users lifts that."
-        self._update(replace(forward, refused=forward.refused + 1, problem=problem))
+        self._update(replace(forward, refused=forward.refused + 1, last_refused=True, problem=problem))
         return False
 
     async def _serve(self, id: int, dialer: Dialer, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -395,7 +397,7 @@ class Forwards:
         finally:
             self._note(id, now=-1)
             if id in self.open:
-                self._update(replace(self.open[id], problem=problem, way=dialer.words))
+                self._update(replace(self.open[id], problem=problem, last_refused=False, way=dialer.words))
             self._clients.discard(writer)
             writer.close()
             if pipe is not None:

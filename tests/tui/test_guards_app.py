@@ -59,3 +59,11 @@ async def test_the_first_change_without_the_configuration_is_asked_about_once() 
         await s.see("webapp1 scaled from 3 to 5")
         await s.line("scale webapp1=6")
         await s.see("webapp1 scaled from 5 to 6")
+
+
+async def test_a_change_that_comes_by_no_action_is_asked_about_too() -> None:
+    async with stage() as s:
+        s.app.main.config_missing = True
+        s.app.main.change("docker service scale webapp1=5", targets=())
+        await s.see("Make changes without your guards?")
+        assert s.replicas("webapp1") == 3

@@ -6,6 +6,7 @@ import asyncio
 import subprocess
 import sys
 from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
 
@@ -132,3 +133,28 @@ def test_scripts_need_a_yes_without_the_configuration(tmp_path) -> None:
         assert run("exec --yes toolbox -- true") == (0, True)
         assert run("exec toolbox -- true", DNET_TUI_NO_CONFIG="1") == (0, False)
         assert run(f"cp toolbox:/etc/hostname {tmp_path}") == (0, False)
+
+
+def run_script(name: str, tmp_path: Path, programs: dict[str, str], **variables: str) -> str:
+    """Runs a script of the image with stand-ins for some programs; returns its output."""
+    for program, body in programs.items():
+        (tmp_path / program).write_text(f"#!/bin/sh\n{body}\n")
+        (tmp_path / program).chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:/usr/bin:/bin", "HOME": str(tmp_path), **variables}
+    script = Path(__file__).parents[2] / "scripts/package/image" / name
+    return subprocess.run(["sh", script], env=environment, capture_output=True, text=True, timeout=60).stdout
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the image is for Linux")
+@pytest.mark.parametrize(("mount_point", "missing"), [("/", True), ("$HOME", False)])
+def test_the_entrypoint_tells_whether_the_configuration_came(tmp_path: Path, mount_point: str, missing: bool) -> None:
+    rule = f"{sys.executable} -c 'from backends import own_container; print(own_container.config_missing())'"
+    assert run_script("entrypoint.sh", tmp_path, {"findmnt": f"echo {mount_point}", "dnet-tui": rule}) == f"{missing}\n"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the image is for Linux")
+@pytest.mark.parametrize("exists", [True, False])
+def test_the_script_says_when_there_is_no_configuration(tmp_path: Path, exists: bool) -> None:
+    if exists:
+        (tmp_path / ".config/dnet-tui").mkdir(parents=True)
+    assert ("-e DNET_TUI_NO_CONFIG=1" in run_script("in-docker.sh", tmp_path, {"docker": 'echo "$@"'})) != exists

@@ -22,5 +22,5 @@ async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, lo
         if await YesNo.answered(screen, "Swap the ports?", sentences, "swaps them"):
             await forward(screen, kind, id, name, local, port, all_users)
         return
-    screen.hint(f"open to {opened.access}")
-    screen.say(f"{opened.listens} here → port {port} of {name}")
+    shared = f", open to {opened.access}" if opened.users is None else ""
+    screen.say(f"{opened.listens} here → port {port} of {name}{shared}")

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 
 def _state(forward: Forward) -> Line:
+    if forward.problem and forward.last_refused:
+        return line((f"{sym('look')} ", "warn"), (f"{forward.refused} refused", "warn"))
     if forward.problem:
         return line((f"{sym('fail')} ", "err"), ("failed", "err"))
     if forward.now:

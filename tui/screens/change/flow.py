@@ -128,6 +128,8 @@ class ChangeFlow:
         self._begin(_Change(request=request, targets=tuple(targets), title=title, read=read, on=on))
 
     def _begin(self, change: _Change) -> None:
+        if not change.dry and self._screen.asks_first(lambda: self._begin(change)):
+            return  # a dry run that is sent after all comes by no action
         if change.targets:
             change = replace(change, left_out=self._screen.page.left_out)
         self._screen.hint("planning…")
