@@ -164,6 +164,8 @@ async def test_the_stop_key_pressed_twice_stops_no_container() -> None:
 
 async def test_y_is_a_letter_where_a_name_must_be_typed() -> None:
     async with stage(mark="production") as s:
+        # GIVEN a terminal so narrow that the plan covers the row of hints
+        await s.pilot.resize_terminal(80, 24)
         await s.line("rm webapp1")
         await s.see("Type webapp1 to continue")
         # WHEN y is pressed in the field, and on the buttons THEN nothing is sent

@@ -83,7 +83,7 @@ class Chrome:
     def say(self, text: str, *, done: bool = True) -> None:
         """Words at the right end of the tabs for a few seconds; what was ``done`` has a check before it."""
         self._outcome = line((f" {sym('check')} " if done else " ", "ok"), (text, "strong bold" if done else ""), " ")
-        self._tabs()
+        self._show_outcome()
         if self._timer is not None:
             self._timer.stop()
         self._timer = self.tab_bar.set_timer(OUTCOME, self._silent)
@@ -91,7 +91,12 @@ class Chrome:
     def _silent(self) -> None:
         self._timer = None
         self._outcome = ()
+        self._show_outcome()
+
+    def _show_outcome(self) -> None:
         self._tabs()
+        if self._screen.box.has_keys:
+            self.footer()
 
     def _tabs(self) -> None:
         screen = self._screen
@@ -114,7 +119,7 @@ class Chrome:
             screen.prompt_pane.show_keys(self.footer_bar)
             return
         if screen.box.has_keys:
-            screen.box.show_keys(self.footer_bar)
+            screen.box.show_keys(self.footer_bar, self._outcome)
             return
         page = screen.page
         own = screen.filtering.footer() if screen.filtering.on else page.footer(screen.size.width)

@@ -337,10 +337,12 @@ class Box(Widget):
         edge: Span = ("▾" if more else "│", tone)
         return painter.strip(line(("│", tone), "  ", fit(row, width - 6), "  ", edge), width, base)
 
-    def show_keys(self, bar: Bar) -> None:
-        """Its keys in the last row."""
+    def show_keys(self, bar: Bar, hint: Line) -> None:
+        """Its keys in the last row; there also the hint of the tab row, where it covers that."""
         content = self.content
-        if content is not None:
+        if hint and self._over_all:
+            bar.show([BarItem(hint)], base="on_surf")
+        elif content is not None:
             row = line(" ", key_line(*content.all_keys()))
             bar.show([BarItem(row)], [BarItem((("keys go to the box ", "muted"),), drop=1)], base="on_surf")
 
