@@ -178,6 +178,15 @@ LOOK: tuple[ActionSpec, ...] = (
         footer=11,
         run=Calls("copy-command"),
     ),
+    ActionSpec(
+        id="copy.secrets",
+        title="copy with secrets",
+        help="Copies the docker command that creates the same object, with its passwords and tokens in clear.",
+        keys=("ctrl+y",),
+        kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
+        views=LIST_IDS | {"describe"},
+        run=Calls("copy-with-secrets"),
+    ),
 )
 
 

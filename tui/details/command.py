@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Mapping, Sequence
 
+from backends import quoting
+from backends.redaction import redacted_text, redacted_words
 from tui.text.clean import clean
 from tui.text.fit import width as text_width
 from tui.text.fit import wrap
@@ -56,31 +57,6 @@ def _pieces(command: str) -> list[str]:
     return out
 
 
-def flag_duration(seconds: float) -> str:
-    """Seconds as Docker's flags take them: ``90s`` is ``1m30s``, half a second ``500ms``."""
-    if seconds <= 0:
-        return "0s"
-    if seconds < 1:
-        return f"{seconds * 1000:g}ms"
-    whole = int(seconds)
-    hours, minutes, rest = whole // 3600, whole % 3600 // 60, seconds - whole // 60 * 60
-    out = (f"{hours}h" if hours else "") + (f"{minutes}m" if minutes else "")
-    return out + (f"{rest:g}s" if rest or not out else "")
-
-
-def flag_bytes(count: int) -> str:
-    """Bytes as Docker's flags take them: the largest unit that is exact (``256m``, ``1g``)."""
-    for unit, size in (("g", 1 << 30), ("m", 1 << 20), ("k", 1 << 10)):
-        if count and count % size == 0:
-            return f"{count // size}{unit}"
-    return str(count)
-
-
-def flag_cpus(billionths: int) -> str:
-    """Billionths of a core as Docker's flags take them: ``0.5``."""
-    return f"{billionths / 1e9:.9f}".rstrip("0").rstrip(".")
-
-
 def pairs(flag: str, values: Mapping[str, str]) -> list[str]:
     """A flag for each pair: ``--label a=b``; an empty value is the bare key."""
     return each(flag, [f"{key}={value}" if value else key for key, value in sorted(values.items())])
@@ -96,21 +72,9 @@ def given(flag: str, value: str) -> list[str]:
     return [flag, value] if value else []
 
 
-def csv(*fields: str) -> str:
-    """Fields of a long-form option (``--mount``); one with a comma or a quote in it is quoted as CSV wants."""
-    return ",".join(f'"{f.replace(chr(34), chr(34) * 2)}"' if "," in f or '"' in f else f for f in fields if f)
-
-
 def check_line(test: Sequence[str]) -> str:
-    """A health check's test as ``--health-cmd`` takes it: ``CMD`` words are quoted, a ``CMD-SHELL`` line is whole."""
+    """A health check's test without secrets: ``CMD`` words are quoted, a ``CMD-SHELL`` line is whole."""
     kind, *words = test or ("",)
     if kind == "CMD":
-        return shlex.join(words)
-    return " ".join(words if kind == "CMD-SHELL" else test)
-
-
-def health_command(test: Sequence[str]) -> list[str]:
-    """The flag for a health check's test, or for none at all."""
-    if test[:1] == ("NONE",):
-        return ["--no-healthcheck"]
-    return ["--health-cmd", check_line(test)] if test else []
+        return quoting.join(redacted_words(words))
+    return redacted_text(" ".join(words if kind == "CMD-SHELL" else test))

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from backends.model import Attachment, Container, ContainerDetail, Snapshot
+from backends.quoting import command_line
+from backends.redaction import redacted_text, redacted_value, redacted_words
 from backends.state.health import container_health
 from backends.state.relations import relations
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
 from tui.details.command import check_line
-from tui.details.container_command import container_command
 from tui.details.errors import error_text
 from tui.details.load import load_block, load_row
 from tui.details.machines.reach import reached_line
@@ -84,7 +85,7 @@ def container_detail(
         _probes(sheet, extra)
     else:
         sheet.head("Configuration")
-        sheet.fact("command", container.command)
+        sheet.fact("command", redacted_text(container.command))
     if container.labels:
         if full:
             sheet.head("Labels")
@@ -92,10 +93,19 @@ def container_detail(
         elif not container.service_id:
             sheet.head("Labels", plural(len(container.labels), "label"))
             sheet.text((listing(sorted(container.labels), most=4), "muted"))
-    command = container_command(container, extra)
-    sheet.command(command)
+    if container.service_id:
+        command = command_line("docker inspect", container.name or container.id[:12])
+        sheet.command(command)
+    else:
+        command = sheet.creation_command(container.key, "docker run")
     name = container_name(container, snapshot)
-    return Detail(name, sheet.lines, _compact(container, moment, cells, extra), command)
+    return Detail(
+        name,
+        sheet.lines,
+        _compact(container, moment, cells, extra),
+        command,
+        None if container.service_id else container.key,
+    )
 
 
 def _what(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> None:
@@ -206,7 +216,7 @@ def _ports(sheet: Sheet, container: Container) -> None:
 
 def _runs_with(sheet: Sheet, container: Container, extra: ContainerDetail) -> None:
     sheet.head("Configuration")
-    words = " ".join((*extra.entrypoint, *extra.command)) or container.command
+    words = " ".join(redacted_words((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
     sheet.fact("command", words)
     where = labelled("in", extra.workdir) if extra.workdir else ""
     sheet.fact("user", spaced(extra.user or "default of the image, else root", where))
@@ -224,7 +234,7 @@ def _runs_with(sheet: Sheet, container: Container, extra: ContainerDetail) -> No
         limit = f", at most {extra.restart_max} times" if extra.restart_max else ""
         sheet.fact("restart", (extra.restart_policy or "no") + limit)
     sheet.fact("health", check_line(extra.health_test) if extra.health_test else "no health check")
-    options = ", ".join(f"{key} {value}" for key, value in sorted(extra.log_options.items()))
+    options = ", ".join(f"{key} {redacted_value(key, value)}" for key, value in sorted(extra.log_options.items()))
     sheet.fact("logs", spaced(extra.log_driver, (options, "muted")))
     if sheet.full:
         sheet.fact("runtime", extra.runtime)
@@ -271,7 +281,7 @@ def _compact(container: Container, moment: Moment, cells: int, extra: ContainerD
         {f"{p.host_port} {sym('to')} {p.container_port}/{p.protocol}" for p in container.ports if p.host_port}
     )
     rows.append(one_row("ports", spaced(*ports) or ("none", "muted"), cells=cells))
-    rows.append(one_row("command", container.command or ("unknown", "muted"), cells=cells))
+    rows.append(one_row("command", redacted_text(container.command) or ("unknown", "muted"), cells=cells))
     mounts = [f"{m.destination} ({m.name or m.type})" for m in container.mounts]
     rows.append(one_row("mounts", ", ".join(mounts) or ("none", "muted"), cells=cells))
     rows.append(one_row("image", image_line(short_image(container.image)), cells=cells))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Mode, Service, Snapshot, Task
+from backends.redaction import redacted_words
 from backends.state.judged import listed_tasks, services_health
 from backends.state.placement import placement
 from backends.state.relations import relations
@@ -13,7 +14,6 @@ from backends.state.wording import image_change, listing, short_image
 from tui.details.errors import error_block, last_words_block
 from tui.details.load import load_row, replicas_block
 from tui.details.phrases import check, limits, mode, mount_line, pace, port_line, restarts, wanted_word
-from tui.details.service_command import service_command
 from tui.details.sheet import Sheet, host, labelled, one_row, shortened, spaced
 from tui.details.task import task_state
 from tui.look.symbols import judged, sym
@@ -44,9 +44,8 @@ def service_detail(service: Service, moment: Moment, cells: int, *, full: bool =
     if not failing:
         _errors(sheet, service)
     _settings(sheet, service)
-    command = service_command(service, moment.snapshot)
-    sheet.command(command)
-    return Detail(service.name, sheet.lines, _compact(service, h, moment, cells), command)
+    command = sheet.creation_command(service.key, "docker service create")
+    return Detail(service.name, sheet.lines, _compact(service, h, moment, cells), command, service.key)
 
 
 def state_sentence(service: Service, h: ServiceHealth) -> Line:
@@ -226,7 +225,7 @@ def _settings(sheet: Sheet, service: Service) -> None:
     sheet.fact("platforms", ", ".join(s.platforms) if sheet.full else "")
     sheet.fact("limits", limits(s.resources))
     if s.command or s.args:
-        sheet.fact("command", " ".join((*s.command, *s.args)))
+        sheet.fact("command", " ".join(redacted_words((*s.command, *s.args))))
     sheet.fact("user", spaced(s.user, labelled("in", s.workdir) if s.workdir else ""))
     sheet.fact("host name", s.hostname)
     for name, path in s.configs:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from backends.model import Key, Kind
+from backends.redaction import redacted_value
 from backends.state.severity import rank
 from backends.state.wording import listing
 from tui.details.command import command_lines
@@ -90,11 +91,12 @@ class Sheet:
             return
         for index, pair in enumerate(env):
             name, equals, value = pair.partition("=")
-            self.fact("env" if index == 0 else "", (name + equals, "muted"), value)
+            self.fact("env" if index == 0 else "", (name + equals, "muted"), redacted_value(name, value))
 
     def pairs(self, label: str, values: Mapping[str, str]) -> None:
         """Labels or options, one a row; without a label they start at the margin."""
         for index, (key, value) in enumerate(sorted(values.items())):
+            value = redacted_value(key, value)
             if label:
                 self.fact(label if index == 0 else "", (f"{key}=", "muted"), value)
             else:
@@ -114,6 +116,20 @@ class Sheet:
             return
         self.head("Equivalent command", ((self.moment.hint("c"), "strong bold"), (" copies", "muted")))
         self.rows += command_lines(command, self.cells)
+
+    def creation_command(self, key: Key, start: str) -> str:
+        """Adds and returns the command that recreates an object. Until that is read, only its ``start`` is shown."""
+        command, note = self.moment.commands.get(key, ("", ""))
+        hint = self.moment.hint
+        self.head("Equivalent command", () if self.full else ((hint("c"), "strong bold"), (" copies", "muted")))
+        self.rows += command_lines(command or f"{start} …", self.cells)
+        if note:
+            self.text((note, "warn"))
+        if command:
+            self.text((hint("^y"), "strong bold"), (" copies it with its secrets", "muted"))
+        elif not self.full:
+            self.text((hint("d"), "strong bold"), (" shows all of it", "muted"))
+        return command
 
 
 def grid(

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
-
+from backends import quoting
 from backends.model import Config, Image, Key, Secret, Snapshot, Volume
+from backends.quoting import command_line
+from backends.redaction import redacted_words
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.container import container_name, container_state_line
@@ -81,6 +82,12 @@ def _common(key: Key, moment: Moment, cells: int, *more: tuple[str, str]) -> tup
     return tuple(rows[:6])
 
 
+def volume_words(volume: Volume) -> list[str]:
+    """Arguments of the docker command that creates the same volume, secrets included."""
+    options = [word for name, value in sorted(volume.options.items()) for word in ("--opt", f"{name}={value}")]
+    return ["docker", "volume", "create", "--driver", volume.driver, *options, volume.name]
+
+
 def volume_detail(volume: Volume, moment: Moment, cells: int, *, full: bool = False) -> Detail:
     """The description of a volume."""
     sheet = Sheet(moment, cells, full=full)
@@ -93,8 +100,7 @@ def volume_detail(volume: Volume, moment: Moment, cells: int, *, full: bool = Fa
     _users(sheet, volume.key)
     _pairs(sheet, "Options", volume.options)
     _pairs(sheet, "Labels", volume.labels)
-    options = [word for name, value in sorted(volume.options.items()) for word in ("--opt", f"{name}={value}")]
-    command = shlex.join(["docker", "volume", "create", "--driver", volume.driver, *options, volume.name])
+    command = quoting.join(redacted_words(volume_words(volume)))
     sheet.command(command)
     compact = _common(volume.key, moment, cells, ("driver", volume.driver), ("mountpoint", volume.mountpoint))
     return Detail(volume.name, sheet.lines, compact, command)
@@ -116,7 +122,7 @@ def image_detail(image: Image, moment: Moment, cells: int, *, full: bool = False
         sheet.fact("digests" if index == 0 else "", (digest, "muted"))
     _users(sheet, image.key)
     _pairs(sheet, "Labels", image.labels)
-    command = f"docker image inspect {shlex.quote(image.tags[0] if image.tags else image.image_id)}"
+    command = command_line("docker image inspect", image.tags[0] if image.tags else image.image_id)
     sheet.command(command)
     compact = _common(image.key, moment, cells, ("size", size(image.size)), ("tags", listing(image.tags)))
     return Detail(image.name, sheet.lines, compact, command)
@@ -139,7 +145,7 @@ def data_detail(item: Config | Secret, moment: Moment, cells: int, *, full: bool
         sheet.fact("data", ("available to tasks only", "muted"))
     _users(sheet, item.key)
     _pairs(sheet, "Labels", item.labels)
-    command = f"docker {item.key.kind.value} inspect --pretty {shlex.quote(item.name)}"
+    command = command_line("docker", item.key.kind.value, "inspect", "--pretty", item.name)
     sheet.command(command)
     compact = _common(item.key, moment, cells, ("created", ago(item.created, moment.now)))
     return Detail(item.name, sheet.lines, compact, command)

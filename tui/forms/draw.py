@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, Severity
+from backends.redaction import redacted_text
 from backends.state.wording import listing, plural
 from tui.details.command import command_lines
 from tui.forms.fields import Field, FieldGroup, Shape, all_fields, groups_of
@@ -360,7 +361,7 @@ def _count(form: Form, group: FieldGroup) -> Line:
 
 def command_rows(form: Form, cells: int, most: int) -> list[Line]:
     """Draws the equivalent docker command, cut at ``most`` rows."""
-    text = form.judged.line
+    text = redacted_text(form.judged.line)
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
     rows = command_lines(text, cells)

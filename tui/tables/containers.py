@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Changes, Container, Key, Kind, LinkState, Snapshot, Value
+from backends.redaction import redacted_text
 from backends.state.projects import projects
 from backends.state.relations import relations
 from backends.state.severity import severity
@@ -176,7 +177,7 @@ _COLUMNS: tuple[Column[ContainerRow], ...] = (
     *load_columns(lambda r: r.key, shown=4),
     image_column(24, lambda r: r.container.image, drop=2, sort_key="I", narrow=18),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", drop=1, sort_key="Y"),
-    text_column("command", "COMMAND", 24, lambda r, m: r.container.command, "muted", wide=True),
+    text_column("command", "COMMAND", 24, lambda r, m: redacted_text(r.container.command), "muted", wide=True),
     text_column("ports", "PORTS", 12, lambda r, m: _ports(r), wide=True, sort_key="P"),
     Column("id", "ID", 12, lambda r, m: muted(r.container.id[:12]), lambda r, m: r.container.id, wide=True),
     text_column(

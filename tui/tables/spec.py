@@ -59,6 +59,8 @@ class Moment:
     """Who talks to whom, as of the last look at it, by service; with true by task. ``None`` if nobody has looked."""
     words: Mapping[str, LastWords] = field(default_factory=dict)
     """Ends of the logs of failed tasks, by task ID, as far as they were read."""
+    commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
+    """Equivalent commands that were read from the engine, without secrets, each with a note on what it lacks."""
 
     def hint(self, key: str) -> str:
         """A key as it is now."""
@@ -101,6 +103,8 @@ class Detail(Struct, frozen=True):
     """At most six rows for 80x24; empty takes the head of ``lines``."""
     command: str = ""
     """The ``docker …`` line that makes or shows the same; ``c`` copies it."""
+    recreates: Key | None = None
+    """Set where ``command`` recreates this object, and has to be read from the engine first."""
 
 
 class TableSpec(Struct, Generic[R], frozen=True):

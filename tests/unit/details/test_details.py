@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
-import shlex
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from types import MappingProxyType
@@ -12,29 +10,23 @@ import msgspec
 import pytest
 
 from backends.model import (
-    Container,
-    ContainerDetail,
     Event,
     EventSource,
     Key,
     Kind,
     Mode,
     Network,
-    PublishedPort,
-    Service,
     Snapshot,
 )
 from tests.unit.tables.tables_world import EVENTS, EXTRA, HOSTILE, NOW, Log, bare, hostile, moment, world
-from tui.details.command import check_line, command_lines, flag_bytes, flag_cpus, flag_duration
+from tui.details.command import check_line, command_lines
 from tui.details.container import container_state_line
-from tui.details.container_command import container_command
 from tui.details.describe import describe
 from tui.details.events import event_key, event_line, newest
 from tui.details.info import info
 from tui.details.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
 from tui.details.network.model import model_lines
 from tui.details.network.network import network_command
-from tui.details.service_command import service_command
 from tui.details.sheet import shortened
 from tui.details.storage import content_rows
 from tui.details.task import meaning
@@ -194,42 +186,6 @@ def test_a_stack_tells_what_else_is_of_it() -> None:
 # -- equal commands
 
 
-def test_the_equal_command_of_a_service_makes_the_same_service() -> None:
-    # GIVEN webapp1
-    command = service_command(world().services["svc-webapp1"], world())
-    words = shlex.split(command)
-    # THEN its line is one that a shell reads back word for word
-    assert words[:5] == ["docker", "service", "create", "--name", "webapp1"]
-    assert words[-1] == "hshar/webapp:latest"
-    following = set(itertools.pairwise(words))
-    for pair in (
-        ("--replicas", "3"),
-        ("--network", "myoverlaynetwork"),
-        ("--publish", "8001:80"),
-        ("--limit-memory", "256m"),
-        ("--env", "GREETING=hello world"),
-        ("--config", "source=webapp1_php.ini,target=/usr/local/etc/php/php.ini"),
-        ("--secret", "webapp1_db_password"),
-        ("--update-delay", "10s"),
-    ):
-        assert pair in following
-
-
-def test_the_equal_command_of_a_hostile_service_stays_quoted() -> None:
-    service = Service(id="s", name="$(reboot)", image="a;b", env=("X=`id`",), args=("-c", "echo 'x'"))
-    words = shlex.split(service_command(service, world()))
-    assert "$(reboot)" in words
-    assert "X=`id`" in words
-    assert words[-3:] == ["a;b", "-c", "echo 'x'"]
-
-
-def test_host_ports_take_the_long_form() -> None:
-    service = Service(
-        id="s", name="s", image="i", ports=(PublishedPort(target=53, published=53, protocol="udp", mode="host"),)
-    )
-    assert "published=53,target=53,protocol=udp,mode=host" in service_command(service, world())
-
-
 def test_the_equal_command_of_a_network() -> None:
     assert network_command(world().networks["net-vlan120"]) == (
         "docker network create --driver macvlan --scope swarm --subnet 10.20.120.0/26 --gateway 10.20.120.1 "
@@ -239,37 +195,13 @@ def test_the_equal_command_of_a_network() -> None:
     assert "--config-only" in network_command(Network(id="p", name="p", config_only=True))
 
 
-def test_the_equal_command_of_a_container() -> None:
-    command = container_command(world().containers["c-adminer"], EXTRA)
-    words = shlex.split(command)
-    assert words[:2] == ["docker", "run"]
-    assert "--publish 8080:8080" in command
-    assert "type=volume,source=adminer-data,target=/data" in words
-    assert "--restart unless-stopped" in command
-    assert "com.docker.compose.project=tools" not in command
-    assert words[-4:] == ["adminer:4.8.1", "php", "-S", "[::]:8080"]
-    assert container_command(Container(id="c" * 64), ContainerDetail(id="c" * 64)).endswith(" ''")
-    # A listing does not tell what it runs.
-    assert container_command(world().containers["c-adminer"]) == "docker inspect adminer"
-
-
 def test_the_container_of_a_service_is_made_by_the_swarm() -> None:
-    assert container_command(world().containers["c-webapp1-1"]).startswith("docker inspect webapp1.1.")
+    assert described(Kind.CONTAINER, "c-webapp1-1").command.startswith("docker inspect webapp1.1.")
 
 
 @pytest.mark.parametrize(
     ("said", "wanted"),
     [
-        (flag_duration(90), "1m30s"),
-        (flag_duration(0.5), "500ms"),
-        (flag_duration(3600), "1h"),
-        (flag_duration(5), "5s"),
-        (flag_duration(0), "0s"),
-        (flag_bytes(256 << 20), "256m"),
-        (flag_bytes(1 << 30), "1g"),
-        (flag_bytes(1000), "1000"),
-        (flag_cpus(500_000_000), "0.5"),
-        (flag_cpus(2_000_000_000), "2"),
         (check_line(("CMD-SHELL", "curl x || exit 1")), "curl x || exit 1"),
         (check_line(("CMD", "a b", "c")), "'a b' c"),
         (check_line(()), ""),

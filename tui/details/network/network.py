@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
-
+from backends import quoting
 from backends.model import Network, Snapshot
+from backends.redaction import redacted_words
 from backends.state.addresses import AddressUse
 from backends.state.health import network_health
 from backends.state.relations import relations
@@ -234,9 +234,14 @@ BUILT_IN = frozenset({"bridge", "host", "none", "docker_gwbridge"})
 
 
 def network_command(network: Network) -> str:
-    """Quoted docker command that creates the same network; for a predefined one the line that inspects it."""
+    """Quoted ``network_words``, without secrets."""
+    return quoting.join(redacted_words(network_words(network)))
+
+
+def network_words(network: Network) -> list[str]:
+    """Arguments of the docker command that creates the same network, or that inspects a predefined one."""
     if network.name in BUILT_IN and not network.is_swarm:
-        return shlex.join(["docker", "network", "inspect", network.name])
+        return ["docker", "network", "inspect", network.name]
     words = ["docker", "network", "create"]
     words += ["--config-only"] if network.config_only else given("--driver", network.driver)
     words += ["--scope", "swarm"] if network.is_swarm and network.driver != "overlay" else []
@@ -257,4 +262,4 @@ def network_command(network: Network) -> str:
     # The engine writes the VXLAN numbers into the options by itself; as a flag they would be refused.
     words += pairs("--opt", {k: v for k, v in network.options.items() if not k.endswith(".vxlanid_list")})
     words += pairs("--label", network.labels)
-    return shlex.join([*words, network.name])
+    return [*words, network.name]

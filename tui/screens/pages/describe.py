@@ -14,6 +14,7 @@ from tui.details.describe import describe
 from tui.details.storage import content_rows
 from tui.frame.states import connecting
 from tui.places import Place
+from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import GONE, InspectPage
 from tui.tables.spec import Moment
 from tui.text.span import BLANK, Line
@@ -32,11 +33,19 @@ class DescribePage(InspectPage):
         super().__init__(place)
         self._container: ContainerDetail | None = None
         self._content: bytes | None = None
+        self._command = CommandReader(self, self._show)
 
     def open(self, place: Place, moment: Moment) -> None:
         if place.scope != self.place.scope:
             self._container = self._content = None
+        self._command.forget()
         super().open(place, moment)
+
+    def act(self, name: str, arguments: Sequence[str]) -> bool:
+        if name != "copy-with-secrets":
+            return super().act(name, arguments)
+        copy_command(self.ui, self.place.scope[-1], secrets=True)
+        return True
 
     def inspects(self, key: Key) -> bool:
         return key.kind in (Kind.CONTAINER, Kind.CONFIG)
@@ -55,7 +64,7 @@ class DescribePage(InspectPage):
 
     def rows(self, moment: Moment, width: int) -> Sequence[Line]:
         key = self.place.scope[-1]
-        found = describe(key, moment, width, self._container)
+        found = describe(key, self._command.supply(self.ui, moment, key), width, self._container)
         if found is not None:
             if self._content is None:
                 return found.lines

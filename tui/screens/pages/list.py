@@ -21,6 +21,7 @@ from tui.frame.line_edit import LineEdit
 from tui.frame.states import ScreenState
 from tui.places import Place
 from tui.screens.page import Page
+from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.panes import regions_of
 from tui.tables.spec import Detail, Moment, TableSpec
 from tui.tables.unasked import asked_note
@@ -61,6 +62,7 @@ class ListPage(Page):
         """True while the engine is gone, and the stream of events with it."""
         self.shown: Detail | None = None
         self.shown_key: Key | None = None
+        self._command = CommandReader(self, self.show_detail)
         self._following = False
         self._unread: frozenset[str] = frozenset()
         self._acts: dict[str, Callable[[], object]] = {
@@ -72,6 +74,7 @@ class ListPage(Page):
             "next-pane": self._other_pane,
             "previous-pane": self._other_pane,
             "copy-command": self._copy_command,
+            "copy-with-secrets": self._copy_with_secrets,
         }
 
     def compose(self) -> ComposeResult:
@@ -183,8 +186,11 @@ class ListPage(Page):
             return
         if moment is None or self.spec.detail is None or not self.has_detail:
             return
-        found = self.spec.detail(row, moment, max(10, self.detail.text_width))
         key = self.table.cursor_key
+        cells = max(10, self.detail.text_width)
+        found = self.spec.detail(row, moment, cells)
+        if found.recreates and self.on_detail:  # only then, so that moving through a list asks the engine nothing
+            found = self.spec.detail(row, self._command.supply(self.ui, moment, found.recreates), cells)
         small = self.shape.detail_height and self.ui.detail_size == "normal"
         lines = found.compact if small and found.compact else found.lines
         # Before it has its place, the lines would be seen for a moment at a width of ten cells.
@@ -429,13 +435,18 @@ class ListPage(Page):
             self.ui.call("context", row.name)
 
     def _copy_command(self) -> None:
-        row, moment = self.table.cursor_row, self.moment
-        detail = self.spec.detail
-        command = detail(row, moment, self.size.width).command if detail and row is not None and moment else ""
-        if command:
-            self.ui.copy(command, "the docker command")
+        row, moment, describe = self.table.cursor_row, self.moment, self.spec.detail
+        detail = describe(row, moment, self.size.width) if describe and row is not None and moment else Detail("", ())
+        if detail.recreates:
+            copy_command(self.ui, detail.recreates, secrets=False)
+        elif detail.command:
+            self.ui.copy(detail.command, "the docker command")
         else:
             self.ui.say("There is no docker command for this.", bad=True)
+
+    def _copy_with_secrets(self) -> None:
+        if self.one_row() is not None:
+            copy_command(self.ui, self.table.targets[0], secrets=True)
 
     def _save(self, arguments: Sequence[str]) -> None:
         from tui.frame.saving import save_list
@@ -475,7 +486,9 @@ class ListPage(Page):
         self.show_rules()
 
     def on_descendant_focus(self) -> None:
-        """The heavy rule goes with the focus."""
+        """The heavy rule goes with the focus, and the detail gets its command."""
+        if self.on_detail:
+            self.show_detail()
         self.show_rules()
         self.ui.focus_moved()
 

@@ -1,0 +1,169 @@
+"""An inspected container as the ``docker run`` that creates one like it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from typing import Any
+
+from backends.change.cli.flag_error import BadCommand
+from backends.change.cli.flags import Flag, OptionSet
+from backends.change.cli.surroundings import Surroundings
+from backends.change.container.run_compile import is_made, new_container
+from backends.change.container.run_flags import RUN
+from backends.change.container.run_requests import ContainerRun
+from backends.change.service.container_parts import HEALTH, ULIMITS
+from backends.change.service.mounts import show_mount
+from backends.change.service.references import show_attachment
+from backends.change.spec import Spec, as_object, nested
+
+#: Labels that Compose and Swarm write: they would take the new container for one of their own.
+_OWNED_LABELS = ("com.docker.compose.", "com.docker.swarm.", "com.docker.stack.")
+#: Values that the engine fills in, by flag.
+_DEFAULTS: Mapping[str, tuple[object, ...]] = {
+    "restart": ({"Name": "no", "MaximumRetryCount": 0}, {"Name": "", "MaximumRetryCount": 0}),
+    "log-driver": ("json-file",),
+    "shm-size": (64 << 20,),
+    "memory-swappiness": (-1,),
+    "ipc": ("private",),
+    "runtime": ("runc",),
+    "isolation": ("default",),
+}
+#: Fields of ``HostConfig`` that the engine fills in, or rewrites from what a flag gave.
+_FILLED_IN = ("ConsoleSize", "MaskedPaths", "ReadonlyPaths", "NetworkMode", "ContainerIDFile", "Links")
+
+
+def _device_limit(limit: Spec) -> str:
+    return f"{limit.get('Path')}:{limit.get('Rate', limit.get('Weight'))}"
+
+
+#: Writers for the flags whose type cannot write a value of the API.
+_WRITERS: Mapping[str, Callable[[Any], str]] = {
+    "restart": lambda policy: f"{policy.get('Name')}:{policy.get('MaximumRetryCount') or ''}".rstrip(":"),
+    "tmpfs": lambda pair: ":".join(filter(None, pair)),
+    "link": lambda link: ":".join(part.rpartition("/")[2] for part in link.split(":")),
+    "blkio-weight-device": _device_limit,
+    **{f"device-{way}-{unit}": _device_limit for way in ("read", "write") for unit in ("bps", "iops")},
+}
+
+
+def as_run(inspected: Spec, image: Spec, skipped_networks: Collection[str] = ()) -> ContainerRun:
+    """Returns the request for a container like this one, with the same volumes. What it inherits from ``image``, the
+    ``Config`` of its image, is left out."""
+    whole, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
+    config = {key: value for key, value in whole.items() if value != image.get(key)}
+    mode = str(host.get("NetworkMode") or "")
+    borrowed_name = mode == "host" or mode.startswith("container:") or host.get("UTSMode") == "host"
+    if borrowed_name or str(inspected.get("Id", "")).startswith(config.get("Hostname") or ""):
+        config.pop("Hostname", None)
+    body = {**config, "HostConfig": host}
+    given = {flag.name: _texts(flag, nested(body, *flag.part.split("."))) for flag in RUN.values() if flag.part}
+    if host.get("MemorySwap") == 2 * (host.get("Memory") or 0):
+        del given["memory-swap"]
+    del given["cgroupns"]  # always filled in, and its default depends on the node
+    as_task = {"TaskTemplate": {"ContainerSpec": {**config, "Ulimits": host.get("Ulimits")}}}
+    given |= {name: list(texts) for part in (HEALTH, ULIMITS) for name, texts in part.read(as_task, {}).items()}
+    # --entrypoint takes one word, and with it the image's command no longer applies.
+    entrypoint = list(whole.get("Entrypoint") or ())
+    own_entrypoint = entrypoint != (image.get("Entrypoint") or [])
+    command = (*entrypoint[1:], *(whole.get("Cmd") or ())) if own_entrypoint else tuple(config.get("Cmd") or ())
+    published, exposed = host.get("PortBindings") or {}, image.get("ExposedPorts") or {}
+    given |= {
+        "detach": ["true"],
+        "name": list(filter(None, [str(inspected.get("Name", "")).removeprefix("/")])),
+        "network": list(_networks(inspected, mode, skipped_networks)),
+        "publish": [_port(port, binding) for port, bindings in published.items() for binding in bindings or ()],
+        "expose": [port for port in config.get("ExposedPorts") or () if port not in published and port not in exposed],
+        "env": [text for text in config.get("Env") or () if text not in (image.get("Env") or ())],
+        "volume": list(host.get("Binds") or ()),
+        "mount": [show_mount(mount) for mount in _mounts(inspected, host)],
+        "label": [
+            f"{key}={value}"
+            for key, value in (config.get("Labels") or {}).items()
+            if not key.startswith(_OWNED_LABELS) and nested(image, "Labels", key) != value
+        ],
+        "cap-add": list(host.get("CapAdd") or ()),
+        "cap-drop": list(host.get("CapDrop") or ()),
+        # The engine keeps the content of a seccomp profile, and the flag takes its file.
+        "security-opt": [text for text in host.get("SecurityOpt") or () if not text.startswith("seccomp={")],
+        "device": [
+            f"{device.get('PathOnHost')}:{device.get('PathInContainer')}:{device.get('CgroupPermissions') or 'rwm'}"
+            for device in host.get("Devices") or ()
+        ],
+        "gpus": [
+            "all" if request["Count"] < 0 else str(request["Count"])
+            for request in host.get("DeviceRequests") or ()
+            if request.get("Count") and request.get("Capabilities") == [["gpu"]]
+        ],
+        "entrypoint": (entrypoint[:1] or [""]) if own_entrypoint else [],
+    }
+    if host.get("MaskedPaths") == [] and not host.get("Privileged"):
+        given["security-opt"].append("systempaths=unconfined")
+    return ContainerRun(image=str(whole.get("Image", "")), command=command, options=OptionSet.of(RUN, given))
+
+
+def unexpressed(inspected: Spec, request: ContainerRun) -> tuple[str, ...]:
+    """Names the fields of a container that ``request``, made by ``as_run``, does not reproduce."""
+    try:
+        body = new_container(request, Surroundings(environ={}))
+    except BadCommand as refused:
+        return tuple(f"a valid {error.flag or 'value'}" for error in refused.errors)
+    # A flag with a field of its own has written that field, or left it to the engine's default.
+    covered = {*_FILLED_IN, *(flag.part.split(".")[1] for flag in RUN.values() if flag.part and "." in flag.part)}
+    names = [
+        key
+        for key, value in (inspected.get("HostConfig") or {}).items()
+        if value and key not in covered and _count(body["HostConfig"].get(key)) < _count(value)
+    ]
+    test = nested(body, "Healthcheck", "Test")
+    if test and test != nested(inspected, "Config", "Healthcheck", "Test"):
+        names.append("health check without a shell")
+    return tuple(names)
+
+
+def _count(value: Any) -> int:
+    return len(value) if isinstance(value, list | dict) else bool(value)
+
+
+def _texts(flag: Flag, value: Any) -> list[str]:
+    """Writes a field of the API as values of its flag."""
+    zero_counts = value == 0 and flag.name in ("stop-timeout", "memory-swappiness")
+    if (not value and not zero_counts) or value in _DEFAULTS.get(flag.name, ()):
+        return []
+    if flag.is_bool:
+        return ["true"]
+    values = (value.items() if isinstance(value, dict) else value) if flag.repeatable else (value,)
+    return list(map(_WRITERS.get(flag.name, flag.type.show), values))
+
+
+def _port(port: str, binding: Spec) -> str:
+    address = str(binding.get("HostIp") or "")
+    address = f"[{address}]" if ":" in address else address
+    return f"{address}:{binding.get('HostPort') or ''}:{port.removesuffix('/tcp')}".lstrip(":")
+
+
+def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
+    """Yields the mounts that were asked for with ``--mount``, and anonymous volumes by their names."""
+    volumes = {mount.get("Destination"): mount for mount in inspected.get("Mounts") or () if mount.get("Name")}
+    for bind in host.get("Binds") or ():
+        volumes.pop([*bind.split(":"), ""][1], None)
+    for mount in host.get("Mounts") or ():
+        volume = volumes.pop(mount.get("Target"), {})
+        yield {**mount, "Source": mount.get("Source") or volume.get("Name")}
+    for target, volume in () if host.get("VolumesFrom") else volumes.items():
+        yield {"Type": "volume", "Source": volume["Name"], "Target": target, "ReadOnly": volume.get("RW") is False}
+
+
+def _networks(inspected: Spec, mode: str, skipped: Collection[str]) -> Iterator[str]:
+    """Yields the networks, first the one that the container was created on."""
+    if mode in ("host", "none") or mode.startswith("container:"):
+        yield mode
+        return
+    endpoints = nested(inspected, "NetworkSettings", "Networks") or {}
+    # Older engines list the container's ID and host name among its aliases.
+    automatic = (str(inspected.get("Id", ""))[:12], nested(inspected, "Config", "Hostname"))
+    for name in sorted(endpoints, key=lambda name: name != mode):
+        if is_made(name) and name not in skipped:
+            endpoint = endpoints[name] or {}
+            aliases = [alias for alias in endpoint.get("Aliases") or () if alias not in automatic]
+            own = {"Target": name, "Aliases": aliases, "DriverOpts": endpoint.get("DriverOpts")}
+            yield show_attachment({**(endpoint.get("IPAMConfig") or {}), **own})

@@ -1,0 +1,60 @@
+"""An inspected container becomes the ``docker run`` that created it."""
+
+from __future__ import annotations
+
+import pytest
+
+from backends.change.cli.surroundings import Surroundings
+from backends.change.container.again import as_run, unexpressed
+from backends.change.container.run_compile import new_container
+from backends.change.container.run_requests import ContainerRun
+from backends.change.line import parse_line, render
+from backends.change.spec import Spec
+
+
+def inspected(line: str) -> Spec:
+    """Returns what an engine says of the container of a command line."""
+    request = parse_line(line)
+    assert isinstance(request, ContainerRun), request
+    config = new_container(request, Surroundings(environ={}))
+    host, networks = config.pop("HostConfig"), config.pop("NetworkingConfig")["EndpointsConfig"]
+    return {"Id": "c" * 64, "Config": config, "HostConfig": host, "NetworkSettings": {"Networks": networks}}
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "--read-only --cap-drop CAP_NET_RAW --sysctl net.core.somaxconn=9 --add-host a:1.2.3.4 img",
+        "-p 8080:80 -p 127.0.0.1::53/udp -p '[::1]:81:81' -p 90 --expose 99 -P img",
+        "-v data:/data:ro -v /etc:/host --tmpfs /t:size=1m --tmpfs /u --mount type=tmpfs,target=/m img",
+        "--network name=a,alias=x,ip=10.0.0.5 --network name=b,alias=y --dns 1.1.1.1 --hostname h img",
+        "--network host --pid host --ipc host --privileged --security-opt no-new-privileges img",
+        "-m 64m --memory-swap -1 --cpus 0.5 --pids-limit 9 --shm-size 1g --ulimit nofile=1:2 --memory-swappiness 0 img",
+        "--device /dev/sda:/dev/x:r --device-read-bps /dev/sda:1mb --gpus all --group-add 5 --link db:base img",
+        "--restart on-failure:3 --stop-timeout 0 --log-driver local --log-opt max-size=1m -it --init img",
+        "--health-cmd 'a || b' --health-interval 90s -e 'A=$(b) c' -l x=y -u 1 -w /w --entrypoint sh img -c 'a; b'",
+    ],
+)
+def test_a_container_round_trips(arguments: str) -> None:
+    container = inspected(f"docker run {arguments}")
+    request = as_run(container, {})
+    assert inspected(render(request)) == container
+    assert unexpressed(container, request) == ()
+
+
+def test_what_image_engine_and_compose_add_is_left_out() -> None:
+    container = inspected("docker run -e PATH=/bin -e A=1 -l com.docker.compose.x=p -l v=1 -u app -m 1g img serve")
+    container["Config"]["Hostname"] = "c" * 12
+    container["HostConfig"] |= {"ShmSize": 64 << 20, "MemorySwap": 2 << 30, "Runtime": "runc", "CgroupnsMode": "host"}
+    container["Mounts"] = [{"Type": "volume", "Name": "f00", "Destination": "/data", "RW": True}]
+    image = {"Env": ["PATH=/bin"], "Labels": {"v": "1"}, "User": "app", "Cmd": ["serve"]}
+    expected = "docker run --detach --env A=1 --mount type=volume,source=f00,target=/data --memory 1g img"
+    assert render(as_run(container, image)) == expected
+
+
+def test_what_no_flag_expresses_is_named() -> None:
+    container = inspected("docker run img")
+    container["HostConfig"] |= {"SecurityOpt": ['seccomp={"defaultAction":"SCMP_ACT_LOG"}'], "KernelMemoryTCP": 9}
+    container["Config"]["Healthcheck"] = {"Test": ["CMD", "/probe"]}
+    names = unexpressed(container, as_run(container, {}))
+    assert names == ("SecurityOpt", "KernelMemoryTCP", "health check without a shell")

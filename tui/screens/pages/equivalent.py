@@ -1,0 +1,91 @@
+"""Reads and copies the equivalent command of an object. Listings lack most settings, so the engine is asked."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from backends import quoting
+from backends.errors import BackendError
+from backends.model import Container, Key, Network, Service, Snapshot, Volume
+from backends.state.wording import listing
+from tui.actions.objects import get
+from tui.tables.spec import Moment
+
+if TYPE_CHECKING:
+    from textual.widget import Widget
+
+    from tui.screens.protocol import ScreenUi
+
+
+def _needs_reading(snapshot: Snapshot, key: Key) -> bool:
+    """Checks for a service, or a container that is not a task's."""
+    target = get(snapshot, key)
+    return isinstance(target, Service) or (isinstance(target, Container) and not target.service_id)
+
+
+class CommandReader:
+    """Keeps the command of the one object that a page describes."""
+
+    def __init__(self, page: Widget, redraw: Callable[[], None]) -> None:
+        self._page, self._redraw = page, redraw
+        self._wanted: tuple[Key, object] | None = None
+        self._commands: dict[Key, tuple[str, str]] = {}
+        self._task: asyncio.Task[None] | None = None
+
+    def supply(self, ui: ScreenUi, moment: Moment, key: Key) -> Moment:
+        """Adds the command to a moment if it is known, and reads it if the object is new or has changed."""
+        if not _needs_reading(moment.snapshot, key):
+            return moment
+        target = get(moment.snapshot, key)
+        wanted = (key, target.version if isinstance(target, Service) else target)
+        if wanted != self._wanted:
+            self.forget()
+            self._wanted, self._task = wanted, ui.begin(self._read(ui, key), "reading the command")
+        return replace(moment, commands=self._commands)
+
+    def forget(self) -> None:
+        """Makes the next ``supply`` read anew."""
+        if self._task is not None:
+            self._task.cancel()
+        self._wanted = self._task = None
+
+    async def _read(self, ui: ScreenUi, key: Key) -> None:
+        try:
+            self._commands = {key: await _command(ui, key, secrets=False)}
+        except BackendError as error:
+            self._commands = {key: ("", f"It cannot be read: {error}")}
+        if self._page.is_attached:
+            self._redraw()
+
+
+def copy_command(ui: ScreenUi, key: Key, *, secrets: bool) -> None:
+    """Copies the command that recreates a service, container, network or volume."""
+    ui.begin(_copy(ui, key, secrets), "copying the command")
+
+
+async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
+    from tui.details.network.network import network_words
+    from tui.details.storage import volume_words
+
+    target = get(ui.cluster.snapshot, key)
+    if isinstance(target, Network | Volume) and secrets:
+        command, note = quoting.join(network_words(target) if isinstance(target, Network) else volume_words(target)), ""
+    elif _needs_reading(ui.cluster.snapshot, key):
+        command, note = await _command(ui, key, secrets=secrets)
+    else:
+        ui.say("Only services, networks, volumes and standalone containers have such a command.", bad=True)
+        return
+    ui.copy(command, f"the {'incomplete ' if note else ''}docker command{' with its secrets' if secrets else ''}")
+
+
+async def _command(ui: ScreenUi, key: Key, *, secrets: bool) -> tuple[str, str]:
+    """Returns the command, and a sentence on what it lacks."""
+    from backends.change.equivalent import read_equivalent
+    from backends.change.line import redacted_line, render
+
+    equivalent = await read_equivalent(ui.cluster, key)
+    note = f"Not expressed by this command: {listing(equivalent.omitted, 20)}." if equivalent.omitted else ""
+    return (render if secrets else redacted_line)(equivalent.request), note
