@@ -8,8 +8,9 @@ from collections.abc import Iterable
 from typing import LiteralString
 
 #: A terminal acts on these before the shell sees any quote: a pasted ``^U`` deletes the line up to it.
-_CONTROL = re.compile(r"[\x00-\x09\x0b-\x1f\x7f-\x9f]")
-_ESCAPED = re.compile(r"[\x00-\x1f\x7f-\x9f'\\]")
+_CONTROL = re.compile(r"[\x01-\x09\x0b-\x1f\x7f-\x9f]")
+#: NUL stays, and the line is refused: no argument can hold it, and its escape would silently end the word.
+_ESCAPED = re.compile(r"[\x01-\x1f\x7f-\x9f'\\]")
 
 
 def quote(word: str) -> str:
@@ -17,6 +18,11 @@ def quote(word: str) -> str:
     if not _CONTROL.search(word):
         return shlex.quote(word)
     return f"$'{_ESCAPED.sub(_escape, word)}'"
+
+
+def quote_path(path: str) -> str:
+    """Quotes a path, but for a leading ``~/``, which the shell has to expand."""
+    return f"~/{quote(path[2:])}" if path.startswith("~/") else quote(path)
 
 
 def join(words: Iterable[str]) -> str:

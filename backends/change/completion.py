@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType
 
+from backends import quoting
 from backends.change.candidates import (
     Candidate,
     CompletionContext,
@@ -157,7 +157,7 @@ def _value(flag: Flag, ahead: str, typed: str, known: CompletionContext) -> Comp
     """Completes a flag's value; ``ahead`` is the part of the word before it: ``--network=``."""
     _, part, _, source, _ = _of_value(flag, typed, known)
     found = ((c, ahead + c.text) for c in value_candidates(flag, typed, known))
-    quoted = ((c, text, shlex.quote(text)) for c, text in found)
+    quoted = ((c, text, quoting.quote(text)) for c, text in found)
     whole = tuple(replace(c, text=word) for c, text, word in quoted if not c.makes or word == text)
     return Completion(0, 0, whole, flag.name, source, part)
 
@@ -220,7 +220,7 @@ def _of_source(flag: Flag, source: Source, typed: str, known: CompletionContext)
 def _completion(typed: str, among: Iterable[Candidate], source: Source = Source.NONE) -> Completion:
     """Candidates that begin with the typed text, then those that contain it."""
     fitting = _fitting(typed, among, source)
-    return Completion(0, 0, tuple(replace(c, text=shlex.quote(c.text)) for c in fitting))
+    return Completion(0, 0, tuple(replace(c, text=quoting.quote(c.text)) for c in fitting))
 
 
 def _fitting(typed: str, among: Iterable[Candidate], source: Source = Source.NONE) -> list[Candidate]:

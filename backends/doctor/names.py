@@ -8,6 +8,7 @@ from backends.doctor.measure import Tried, expected, is_in, networks_of, service
 from backends.faults.fault import Cause, Fault, Where
 from backends.faults.view import View
 from backends.inside import answers
+from backends.quoting import command_line
 from backends.state.mentions import mentioned
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -40,7 +41,7 @@ def faults(view: View, tried: Tried) -> Iterator[Fault]:
             Cause.FOREIGN_NAME: f"{name} leads to {what} on {places}, which is on none of its networks.",
         }[cause]
         node = view.name(next(iter(nodes))) if len(nodes) == 1 else ""
-        mend = f"docker service update --force {name}" if cause in _RENEWED else ""
+        mend = command_line("docker service update --force", name) if cause in _RENEWED else ""
         yield Fault(cause, sentence, Where(node, "", name), mend, "", ("asked of 127.0.0.11 in a container there",))
 
 
@@ -77,7 +78,7 @@ def apart(view: View) -> Iterator[Fault]:
                 Cause.NO_COMMON_NETWORK,
                 f"{caller.name} names {called.name} in {host.variable}, but they share no network.",
                 Where("", caller.name, called.name),
-                f"docker service update --network-add {theirs[0].name} {caller.name}" if theirs else "",
+                command_line("docker service update --network-add", theirs[0].name, caller.name) if theirs else "",
                 "",
                 (f"{called.name} is on {listing([one.name for one in theirs]) or 'no network'}",),
             )

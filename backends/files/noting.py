@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import shlex
 from collections.abc import Coroutine
 from typing import TypeVar
 from uuid import uuid4
 
+from backends import quoting
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Ending, JournalEntry, whereabouts
 from backends.errors import BackendError
@@ -27,7 +27,7 @@ def copy_line(changer: Changer, container: Container, source: str, target: str, 
     words = ["docker", "cp", *flags, local, f"{container.name or container.id[:12]}:{target}"]
     if node is not None and node.id != snapshot.node_id:
         words[1:1] = ["-H", f"ssh://{node.name}"]
-    return shlex.join(words)
+    return quoting.join(words)
 
 
 async def noted(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:

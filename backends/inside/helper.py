@@ -15,6 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from backends.errors import BackendError, NotFound, Unsupported
+from backends.quoting import command_line
 from backends.wire.container import HELPER
 
 if TYPE_CHECKING:
@@ -39,10 +40,12 @@ def equal_command(api_version: str = "") -> str:
     # CLI 25 (API 1.44) brought the new spelling, and CLI 29 refuses the old one.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
     flat = "bind-nonrecursive" if old else "bind-recursive=disabled"
-    rights = " ".join(f"--cap-add {name}" for name in CAPABILITIES)
-    return (
-        f"docker run --rm -i --pull never --pid host --network host {rights} --security-opt apparmor=unconfined "
-        f"--mount type=bind,src=/,dst={_NODE},readonly,{flat} -v /usr:{_NODE}/usr:ro {IMAGE} python3"
+    return command_line(
+        "docker run --rm -i --pull never --pid host --network host",
+        *(word for name in CAPABILITIES for word in ("--cap-add", name)),
+        *("--security-opt", "apparmor=unconfined"),
+        *("--mount", f"type=bind,src=/,dst={_NODE},readonly,{flat}"),
+        *("-v", f"/usr:{_NODE}/usr:ro", IMAGE, "python3"),
     )
 
 

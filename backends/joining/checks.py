@@ -10,6 +10,7 @@ from backends.errors import BackendError
 from backends.joining.machine import Facts
 from backends.joining.ports import GOSSIP_PORT, MANAGER_PORT, Arrives, Probe, Tried, manager_port
 from backends.model import EngineInfo, Snapshot
+from backends.quoting import command_line
 from backends.state.wording import listing, plural
 
 #: Seconds of clock skew that are worth a warning, and from which a new certificate may not be valid yet: swarmkit dates
@@ -232,7 +233,7 @@ def _modules(facts: Facts) -> Check:
         CheckState.WARN,
         names,
         f"Its kernel lacks {names}: {effects}.",
-        f"modprobe {' '.join(facts.missing)}",
+        command_line("modprobe -a" if len(facts.missing) > 1 else "modprobe", *facts.missing),
     )
 
 
@@ -288,7 +289,7 @@ def _lost(protocol: str, probes: Sequence[Probe], there: Sequence[Probe], back: 
 
 
 def _filter(port: int, protocol: str) -> str:
-    return f"iptables -I INPUT -p {protocol} --dport {port} -j ACCEPT"
+    return command_line("iptables -I INPUT -p", protocol, "--dport", port, "-j", "ACCEPT")
 
 
 def _managers(snapshot: Snapshot, beside: int) -> Iterator[Check]:

@@ -18,6 +18,7 @@ from backends.joining.door import Door
 from backends.joining.preflight import join_address
 from backends.joining.ways import Guest
 from backends.model import Changes, Node
+from backends.quoting import over_ssh
 from backends.state.feed.clock import Clock, SystemClock
 
 #: Steps of a join, in this order.
@@ -109,7 +110,7 @@ class Joining:
             return self.progress
         request = join_request(remote, token, self.advertise)
         where = self.guest.login
-        self._note(remote=remote, command=f"ssh {where} {redacted_line(request)}")
+        self._note(remote=remote, command=over_ssh([where], redacted_line(request)))
         outcome = await self.door.send(request, self.guest.engine, where)
         await self._sent(outcome)
         return self.progress

@@ -10,6 +10,7 @@ from backends.faults.fault import Cause, Fault, Where
 from backends.faults.view import View
 from backends.inside import answers
 from backends.names.known import Known, Place
+from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace import network
 from backends.trace.ends import End, Spot, end_of
@@ -131,7 +132,7 @@ class Comparer:
         if one.host is None:
             return State.IDLE, None
         sentence = f"Nothing of {one.name} runs, and a name is known only then."
-        mend = f"docker service ps --no-trunc {one.name}"
+        mend = command_line("docker service ps --no-trunc", one.name)
         return State.WRONG, Fault(Cause.NO_RUNNING_TASK, sentence, self._where(one), mend)
 
     def _shared(self, one: Known, answer: answers.Named, others: Sequence[Known]) -> Fault:

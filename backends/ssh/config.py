@@ -21,6 +21,7 @@ from pathlib import Path
 
 from backends import folders
 from backends.errors import TimedOut, Unreachable
+from backends.quoting import command_line
 from backends.ssh import library
 from backends.ssh.blocks import Blocks
 from backends.ssh.config_reader import read_config
@@ -144,7 +145,8 @@ class SshConfig:
                 output, errors = await process.communicate()
         except TimeoutError as error:
             raise TimedOut(
-                f"ssh -G {host} did not answer within {_LIMIT:g} s.", hint="A Match exec in ~/.ssh/config may hang."
+                f"{command_line('ssh -G', host)} did not answer within {_LIMIT:g} s.",
+                hint="A Match exec in ~/.ssh/config may hang.",
             ) from error
         finally:
             if process.returncode is None:

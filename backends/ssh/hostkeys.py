@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any
 
 from backends import own_container
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
+from backends.quoting import command_line
 from backends.ssh.target import Target
 
 if TYPE_CHECKING:
@@ -157,8 +158,8 @@ class KnownHosts:
                 what = f"The known key of {target.key_name} cannot be read, so that the one shown is not trusted"
             return HostKeyChanged(
                 f"{what}: it is not connected, and nothing was sent to it.",
-                hint=f"If the machine was set up anew, take the old key out: ssh-keygen -R '{target.key_name}'"
-                f" -f {entry.file}",
+                hint="If the machine was set up anew, take the old key out: "
+                + command_line("ssh-keygen -R", target.key_name, "-f", str(entry.file)),
                 old_fingerprint=key.get_fingerprint() if key else "a key that cannot be read here",
                 old_algorithm=key.get_algorithm() if key else entry.key.partition(" ")[0],
                 file=entry.file,

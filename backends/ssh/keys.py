@@ -11,13 +11,13 @@ import base64
 import binascii
 import functools
 import os
-import shlex
 import stat
 import struct
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from backends import quoting
 from backends.ssh.questions import Answers, Question, QuestionKind
 from backends.ssh.target import Target
 
@@ -145,7 +145,9 @@ def _exposed(path: str, status: os.stat_result) -> str:
     if status.st_uid != os.getuid() or not status.st_mode & 0o077:
         return ""
     mode = stat.S_IMODE(status.st_mode)
-    return f"The key {path} is not used, as others may get at it (mode {mode:04o}): chmod 600 {shlex.quote(path)}"
+    return (
+        f"The key {path} is not used, as others may get at it (mode {mode:04o}): chmod 600 {quoting.quote_path(path)}"
+    )
 
 
 def _certificates(path: str, data: bytes) -> tuple[SSHCertificate, ...]:

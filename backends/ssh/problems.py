@@ -6,8 +6,9 @@ import errno
 import socket
 from collections.abc import Sequence
 
-from backends import own_container
+from backends import own_container, quoting
 from backends.errors import AuthRefused, BackendError, Disconnected, HostKeyRefused, TimedOut, Unreachable, last_address
+from backends.quoting import command_line
 from backends.ssh.login import Login
 from backends.ssh.names import written
 from backends.ssh.target import Target
@@ -115,7 +116,9 @@ def _refused(target: Target, login: Login | None, original: str) -> AuthRefused:
     hints = list(login.record.withheld) if login else []
     locked = list(dict.fromkeys(login.record.locked)) if login else []
     for key in locked:
-        hints.append(f"The passphrase of {key} was not given; ssh-add {key} unlocks it where an agent runs.")
+        hints.append(
+            f"The passphrase of {key} was not given; ssh-add {quoting.quote_path(key)} unlocks it where an agent runs."
+        )
     if _TOO_MANY in original.lower():
         # The server hung up before all keys were tried; the last one it saw is not known.
         hints.append(
@@ -137,15 +140,15 @@ def _refused(target: Target, login: Login | None, original: str) -> AuthRefused:
     if "publickey" in (login.offered if login else ()) and not any(
         "passphrase" in hint or "chmod" in hint for hint in hints
     ):
-        hints.append(f"ssh-copy-id {_ssh_words(target)} would install a key there.")
+        hints.append(f"{command_line('ssh-copy-id', *_ssh_words(target))} would install a key there.")
     if tried or not locked:
         hints.append("It is not retried automatically: servers ban for that.")
     return AuthRefused(message, hint=" ".join(dict.fromkeys(hints)), original=original)
 
 
-def _ssh_words(target: Target) -> str:
-    port = f"-p {target.port} " if target.port != 22 else ""
-    return f"{port}{written(target.host, 22, target.user)}"
+def _ssh_words(target: Target) -> list[str]:
+    port = ["-p", str(target.port)] if target.port != 22 else []
+    return [*port, written(target.host, 22, target.user)]
 
 
 def _timed_out(target: Target, original: str, login: Login | None, limit: float) -> TimedOut:

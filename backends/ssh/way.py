@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from backends.contexts import DEFAULT_SOCKET
 from backends.errors import BackendError, PermissionRefused, Unreachable
+from backends.quoting import command_line
 from backends.ssh.direct import Direct
 from backends.ssh.pool import SshLink
 from backends.ssh.report import LoginStep
@@ -147,7 +148,7 @@ class WayFinder:
                 hint += f" sudo says: {sudo_reason}."
             elif not self._sudo:
                 hint += " Allowing sudo in the mapping may help where it asks for no password."
-            hint += f" To join: sudo usermod -aG docker {user}, which means being root there."
+            hint += f" To join: {command_line('sudo usermod -aG docker', user)}, which means being root there."
             return PermissionRefused(
                 f"The login works, but {user} may not use the engine of {where}.", hint=hint.strip(), original=original
             )

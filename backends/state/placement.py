@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from operator import attrgetter
-from shlex import quote
 
 from msgspec import Struct
 
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.model.task import ENDED
+from backends.quoting import command_line
 from backends.state.constraints import Constraint, parse_constraint, platform_fits, satisfies
 from backends.state.relations import Relations, relations
 from backends.state.wording import listing, plural
@@ -318,7 +318,7 @@ def _remedies(
         if [t.name for t in failed] == ["up"]:
             found.append(Remedy(f"bring {v.node.name} back"))
         elif [t.name for t in failed] == ["availability"]:
-            command = f"docker node update --availability active {quote(v.node.name)}"
+            command = command_line("docker node update --availability active", v.node.name)
             found.append(Remedy(f"let {v.node.name} take tasks again", command))
     for c in constraints:
         others = [
@@ -328,10 +328,10 @@ def _remedies(
         ]
         if c.equal and others and c.key.lower().startswith("node.labels."):
             label = f"{c.key[len('node.labels.') :]}={c.value}"
-            command = f"docker node update --label-add {quote(label)} {quote(others[0].name)}"
+            command = command_line("docker node update --label-add", label, others[0].name)
             found.append(Remedy("label another node", command))
         if others:
-            command = f"docker service update --constraint-rm {quote(c.text)} {quote(service.name)}"
+            command = command_line("docker service update --constraint-rm", c.text, service.name)
             found.append(Remedy("drop the constraint", command))
     return tuple(found[:6])
 

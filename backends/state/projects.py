@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Mapping
 from graphlib import CycleError, TopologicalSorter
 from types import MappingProxyType
 
+from backends import quoting
 from backends.model import Container, Key, Kind, Snapshot, Value
 from backends.state.grouping import Memo
 
@@ -41,7 +41,7 @@ class Project(Value, frozen=True, kw_only=True):
     @property
     def command(self) -> str:
         """The ``docker …`` line that lists its containers."""
-        return shlex.join(["docker", "ps", "--all", "--filter", f"label={_LABEL}project={self.name}"])
+        return quoting.join(["docker", "ps", "--all", "--filter", f"label={_LABEL}project={self.name}"])
 
 
 _PROJECTS: Memo[Mapping[str, Project]] = Memo()

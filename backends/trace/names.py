@@ -8,6 +8,7 @@ from backends.change.network.subnets import read
 from backends.faults.fault import Cause, Fault
 from backends.inside import answers
 from backends.joining.ports import GOSSIP_PORT
+from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace.network import NAMELESS
 from backends.trace.pair import Judged, Pair, failed, passed, unknown
@@ -69,7 +70,11 @@ def _strange(pair: Pair, name: str, found: answers.Named, strange: list[str]) ->
         sentence = f"{name} leads {pair.a.name} to {listing(outside)}, which is not in the swarm."
         if found.by == "hosts":
             source = pair.seen.source.service
-            mend = f"docker service update --host-rm {name}:{outside[0]} {source.name}" if source is not None else ""
+            mend = (
+                command_line("docker service update --host-rm", f"{name}:{outside[0]}", source.name)
+                if source is not None
+                else ""
+            )
             return pair.fault(Cause.FOREIGN_NAME, sentence, mend, "", "a line in its /etc/hosts says so")
         by = f"answered by {found.by}, for {found.full}"
         hint = "a name of another kind, as tasks.NAME, is never asked outside"
@@ -80,7 +85,7 @@ def _strange(pair: Pair, name: str, found: answers.Named, strange: list[str]) ->
         return pair.fault(
             Cause.STALE_ENDPOINT,
             f"{name} still leads {pair.a.name} to {listing(stale)}, which no task has any more.",
-            f"docker service update --force {pair.target.name}",
+            command_line("docker service update --force", pair.target.name),
         )
     return None
 
@@ -96,7 +101,12 @@ def _unanswered(pair: Pair, name: str, found: answers.Named) -> Fault:
         return pair.fault(
             Cause.NAME_NOT_FOUND,
             f"{pair.a.name} does not know the name {name}: docker's own bridge has no names, only addresses.",
-            "; ".join(["docker network create shared", *(f"docker network connect shared {name}" for name in both)]),
+            "; ".join(
+                [
+                    "docker network create shared",
+                    *(command_line("docker network connect shared", name) for name in both),
+                ]
+            ),
             node,
             f"its address is {pair.address}",
             "networks that you create have names",
@@ -105,7 +115,7 @@ def _unanswered(pair: Pair, name: str, found: answers.Named) -> Fault:
         return pair.fault(
             Cause.RESOLV_CONF,
             f"{pair.a.name} asks {listing(servers) or 'nobody'} for names, not docker: {name} is not known there.",
-            f"docker exec {pair.a.id[:12]} sh -c 'echo nameserver {_DOCKERS} >/etc/resolv.conf'",
+            command_line("docker exec", pair.a.id[:12], "sh", "-c", f"echo nameserver {_DOCKERS} >/etc/resolv.conf"),
             node,
             "its /etc/resolv.conf was overwritten",
         )
@@ -113,7 +123,7 @@ def _unanswered(pair: Pair, name: str, found: answers.Named) -> Fault:
         return pair.fault(
             Cause.DNS_BROKEN,
             f"Docker's name server does not answer in {pair.a.name}: {found.result}.",
-            f"docker restart {pair.a.id[:12]}",
+            command_line("docker restart", pair.a.id[:12]),
             node,
             f"{name} was asked of {found.by or _DOCKERS}",
             "the rules that lead to it are lost in the container's packet filter" if found.result == "refused" else "",
@@ -135,5 +145,5 @@ def _unanswered(pair: Pair, name: str, found: answers.Named) -> Fault:
     return pair.fault(
         Cause.NAME_NOT_FOUND,
         f"{name} is not known in {pair.a.name}, though it runs on a network that both are on.",
-        f"docker service update --force {name}" if pair.target.service is not None else "",
+        command_line("docker service update --force", name) if pair.target.service is not None else "",
     )

@@ -133,7 +133,8 @@ class Pair:
 
 def inside(spot: Spot, command: str) -> str:
     """Makes a command run in the network of a container."""
-    return f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', spot.id[:12])}) -n " + command
+    enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', spot.id[:12])}) -n"
+    return f"{enter} {command}"
 
 
 def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> Judged:

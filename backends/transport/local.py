@@ -13,6 +13,7 @@ import stat
 from backends import own_container
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable
+from backends.quoting import command_line
 from backends.transport.base import MAX_SOCKET_PATH, PrivateDirectory
 
 _CONNECT_LIMIT = 5.0
@@ -127,7 +128,7 @@ def _denied(path: str, original: str) -> PermissionRefused:
     if user in _members(status.st_gid):
         hint = f"{user} is in group {group} since this session began: log in again, or run newgrp {group}."
     else:
-        hint = f"{me} To join: sudo usermod -aG {group} {user}, then log in again."
+        hint = f"{me} To join: {command_line('sudo usermod -aG', group, user)}, then log in again."
     return PermissionRefused(message, hint=hint, original=original)
 
 

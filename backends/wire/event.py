@@ -5,6 +5,7 @@ from __future__ import annotations
 from sys import intern
 
 from backends.model import Event
+from backends.redaction import redacted_text
 from backends.wire.lenient import One, StrMap, Wire
 
 
@@ -33,7 +34,8 @@ def _event(e: _Event, node_id: str) -> Event:
         time_nano=e.timeNano or e.time * 1_000_000_000,
         scope=intern(e.scope),
         type=intern(e.Type),
-        action=e.Action,
+        # That of an exec has its command line, of health checks too.
+        action=redacted_text(e.Action) if e.Action.startswith("exec_") else e.Action,
         id=actor.ID,
         name=attributes.get("name", ""),
         node_id=node_id,

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import shlex
-
 from backends.model import Key, Kind, Snapshot
+from backends.quoting import command_line
 from tui.actions.objects import get, name_of
 
 #: Arguments of ``:copy``.
@@ -24,14 +23,14 @@ def copy_text(key: Key, snapshot: Snapshot, what: str = "name") -> str:
 def show_command(key: Key, snapshot: Snapshot) -> str:
     """The ``docker …`` line that shows the same object."""
     if key.kind is Kind.STACK:
-        return f"docker stack services {shlex.quote(key.id)}"
+        return command_line("docker stack services", key.id)
     if key.kind is Kind.PROJECT:
         return getattr(get(snapshot, key), "command", "")
     if key.kind in (Kind.SWARM, Kind.ENGINE):
         return "docker info"
     subject = _id(key, snapshot) if key.kind is Kind.TASK else name_of(snapshot, key)
-    noun = "" if key.kind is Kind.TASK else f"{key.kind.value} "
-    return f"docker {noun}inspect {shlex.quote(subject)}"
+    noun = () if key.kind is Kind.TASK else (key.kind.value,)
+    return command_line("docker", *noun, "inspect", subject)
 
 
 def _id(key: Key, snapshot: Snapshot) -> str:

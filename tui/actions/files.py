@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind, Snapshot
+from backends.quoting import command_line
 from backends.state.relations import relations
 from tui.actions.copy_line import CopyLine, parse_copy
 from tui.actions.entering import HELD, entrances
@@ -37,7 +38,8 @@ def place_of(context: ActionContext, key: Key) -> Place | str:
         for mount in container.mounts:
             if mount.name == name:
                 return Place("files", (container.key,), argument=mount.destination)
-    return f"no container has it; one that need not run would do: docker create -v {name}:/data IMAGE"
+    command = command_line("docker create -v", f"{name}:/data", "IMAGE")
+    return f"no container has it; one that need not run would do: {command}"
 
 
 def _can_open(context: ActionContext) -> Applies:

@@ -185,6 +185,7 @@ LOOK: tuple[ActionSpec, ...] = (
         keys=("ctrl+y",),
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
         views=LIST_IDS | {"describe"},
+        later=True,
         run=Calls("copy-with-secrets"),
     ),
 )

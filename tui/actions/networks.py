@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import shlex
-
+from backends import quoting
 from backends.model import Container, Key, Kind, Network
 from backends.state.relations import relations
 from tui.actions.forms import opens_form
@@ -85,7 +84,7 @@ def _remove(context: ActionContext) -> None:
     elif container is not None:
         off = [name_in_line(context.snapshot, key) for key in context.targets]
         words = ["docker", "network", "disconnect"]
-        lines = [shlex.join([*words, network, name_in_line(context.snapshot, container)]) for network in off]
+        lines = [quoting.join([*words, network, name_in_line(context.snapshot, container)]) for network in off]
         context.ui.change(*lines, targets=(*context.targets, container))
     elif len(context.targets) > 1:
         context.ui.change(*removal_lines(context.targets, context.snapshot), targets=context.targets)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
 
+from backends import quoting
 from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
 from backends.state.relations import relations
 from tui.actions.changing import removal_lines
@@ -21,7 +21,7 @@ _IMAGE = frozenset({Kind.IMAGE})
 def _on(snapshot: Snapshot, node_id: str, *words: str) -> str:
     """The docker command for the engine of a node: ``docker -H ssh://worker-1 pull nginx``."""
     own = node_id in ("", snapshot.node_id)
-    return shlex.join(["docker", *(() if own else ("-H", f"ssh://{snapshot.node_name(node_id)}")), *words])
+    return quoting.join(["docker", *(() if own else ("-H", f"ssh://{snapshot.node_name(node_id)}")), *words])
 
 
 def _opens(form: str) -> Callable[[ActionContext], None]:
@@ -39,7 +39,7 @@ def _pull(context: ActionContext) -> ChangeLines:
     """``:pull IMAGE``, as docker does on the engine that we are connected to."""
     if not context.arguments:
         raise ValueError(":pull takes an image, such as nginx:1.28.")
-    return ChangeLines((shlex.join(["docker", "pull", *context.arguments]),))
+    return ChangeLines((quoting.join(["docker", "pull", *context.arguments]),))
 
 
 def _fetch(context: ActionContext) -> ChangeLines:

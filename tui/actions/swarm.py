@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Kind
+from backends.quoting import command_line
 from tui.actions.changing import removal_lines
 from tui.actions.forms import opens_form
 from tui.actions.runs import Opens, OpensForm, there
@@ -67,8 +68,8 @@ def _recover(context: ActionContext) -> None:
     """Makes a new cluster of this manager alone, at the address that the others know."""
     engine = context.snapshot.engine
     address = engine.swarm.node_addr if engine is not None else ""
-    at = f" --advertise-addr {address}" if address else ""
-    context.ui.change(f"docker swarm init --force-new-cluster{at}", targets=())
+    at = ("--advertise-addr", address) if address else ()
+    context.ui.change(command_line("docker swarm init --force-new-cluster", *at), targets=())
 
 
 def _leave(context: ActionContext) -> None:

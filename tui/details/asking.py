@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from backends import own_container
+from backends import own_container, quoting
 from backends.errors import HostKeyChanged, HostKeyRefused
 from backends.folders import short as short_path
 from backends.model import Node
+from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.details.machines.reach import address, place_name, question_of
 from tui.details.sheet import Sheet
@@ -37,8 +38,8 @@ _FILES = {
 
 def compare_command(algorithm: str) -> str:
     """Command that prints the fingerprint of a host's key on its own console."""
-    name = _FILES.get(algorithm, "ssh_host_ecdsa_key.pub" if "ecdsa" in algorithm else "ssh_host_*_key.pub")
-    return f"ssh-keygen -lf /etc/ssh/{name}"
+    name = _FILES.get(algorithm, "ssh_host_ecdsa_key.pub" if "ecdsa" in algorithm else "")
+    return command_line("ssh-keygen -lf", f"/etc/ssh/{name}") if name else "ssh-keygen -lf /etc/ssh/ssh_host_*_key.pub"
 
 
 def waiting_nodes(question: Question, moment: Moment) -> list[Node]:
@@ -99,7 +100,9 @@ def secret_rows(
         sheet.text(("A wrong one is tried once and never repeated.", "muted"))
     if question.kind == "passphrase":
         sheet.gap()
-        sheet.text(("To skip this question next time: ", "muted"), f"ssh-add {short_path(question.what)}")
+        sheet.text(
+            ("To skip this question next time: ", "muted"), f"ssh-add {quoting.quote_path(short_path(question.what))}"
+        )
     return list(sheet.lines)
 
 
@@ -221,8 +224,7 @@ def _steps(error: HostKeyChanged, name: str, moment: Moment) -> list[tuple[str, 
 
 def forget_command(error: HostKeyChanged, name: str) -> str:
     """Command that removes the old key, to be run by hand."""
-    quoted = f"'{name}'" if not name.replace(".", "").replace("-", "").isalnum() else name
-    return f"ssh-keygen -R {quoted} -f {short_path(error.file)}"
+    return f"ssh-keygen -R {quoting.quote(name)} -f {quoting.quote_path(short_path(error.file))}"
 
 
 def copied_lines(error: HostKeyChanged, name: str) -> str:

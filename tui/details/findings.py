@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from backends.model import Changes, Key, Kind, Service, Snapshot, Value
+from backends.quoting import command_line
 from backends.state.findings import Finding, findings
 from tui.details.container import container_detail
 from tui.details.network.network import network_detail
@@ -118,7 +119,7 @@ def tries(finding: Finding, moment: Moment) -> Line:
             out += [(moment.hint(key), "strong bold"), (f" {word}", "muted")]
         elif name == "rollback":
             out += [
-                (f"docker service rollback {finding.name}", ""),
+                (command_line("docker service rollback", finding.name), ""),
                 (f"  {finding.hint.replace('roll back', 'goes back')}", "muted"),
             ]
     return tuple(out)

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 
 from backends.model import EngineInfo, Node, Plugin
+from backends.quoting import command_line
 from backends.state.drivers import readable
 from backends.state.health import quorum
 from backends.state.wording import listing
@@ -148,7 +149,7 @@ def _swarm(moment: Moment, e: EngineInfo, cells: int) -> Block:
     m, snapshot = e.swarm, moment.snapshot
     if m.state in ("", "inactive"):
         s.fact("state", state("none", "not in a swarm"))
-        s.fact("start one", f"docker swarm init --advertise-addr {m.node_addr or 'ADDRESS'}")
+        s.fact("start one", command_line("docker swarm init --advertise-addr", m.node_addr or "ADDRESS"))
         s.fact("join one", "docker swarm join --token TOKEN MANAGER:2377")
     else:
         _membership(s, moment, e)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
-
 from backends.model import Kind, Node, Snapshot, Task
+from backends.quoting import command_line
+from backends.redaction import redacted_value
 from backends.state.health import node_health
 from backends.state.relations import relations
 from backends.state.severity import rank
@@ -87,7 +87,7 @@ def node_detail(node: Node, moment: Moment, cells: int, *, full: bool = False) -
     _tasks(sheet, node)
     _room(sheet, node)
     _plugins(sheet, node)
-    command = f"docker node inspect --pretty {shlex.quote(node.name)}"
+    command = command_line("docker node inspect --pretty", node.name)
     sheet.command(command)
     return Detail(node.name, sheet.lines, _compact(node, moment, cells), command)
 
@@ -122,7 +122,7 @@ def _raft_address(node: Node) -> Line:
 def _labels(sheet: Sheet, node: Node) -> None:
     if node.labels or node.engine_labels:
         sheet.head("Labels")
-        parts = [line((f"{key}=", "muted"), value) for key, value in sorted(node.labels.items())]
+        parts = [line((f"{key}=", "muted"), redacted_value(key, value)) for key, value in sorted(node.labels.items())]
         if parts:
             sheet.text(spaced(*parts))
         sheet.pairs("of engine", node.engine_labels)
@@ -186,7 +186,7 @@ def _compact(node: Node, moment: Moment, cells: int) -> tuple[Line, ...]:
     troubled = [t for t in tasks if task_state(t, moment) not in ("running", "complete")]
     counts = str(len(tasks)) if tasks_known(moment.snapshot) else "not read yet"
     trouble = f"{len(troubled)} not running" if troubled else ""
-    labels = listing([f"{k}={v}" for k, v in sorted(node.labels.items())], most=5)
+    labels = listing([f"{k}={redacted_value(k, v)}" for k, v in sorted(node.labels.items())], most=5)
     rows = [
         one_row("state", node_state_line(node, moment), f", {_takes(node)}", cells=cells),
         one_row("", h.reason, cells=cells) if h.severity in ("err", "warn") and h.reason else (),

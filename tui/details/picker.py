@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
 from backends.model import Kind
+from backends.quoting import command_line, over_ssh
 from backends.state.relations import relations
 from tui.actions.entering import Entrance
 from tui.details.machines.reach import address, reached_line
@@ -64,9 +64,9 @@ def equal_line(one: Entrance, moment: Moment, cells: int) -> list[Line]:
     name = container.name if container is not None else task.container_id[:12] if task is not None else one.name
     away = one.node_id not in ("", moment.snapshot.node_id)
     login = address(target).rpartition(":")[0] if target is not None else moment.snapshot.node_name(one.node_id)
-    port = f"-p {target.port} " if target is not None and target.port != 22 else ""
-    ssh = f"ssh -t {port}{login} " if away else ""
-    rows = wrap_line(((f"{ssh}docker exec -it {shlex.quote(name)} sh", ""),), cells, indent=2)
+    port = ["-p", str(target.port)] if target is not None and target.port != 22 else []
+    command = command_line("docker exec -it", name, "sh")
+    rows = wrap_line(((over_ssh(["-t", *port, login], command) if away else command, ""),), cells, indent=2)
     return [
         (("Equivalent command", "strong bold"),),
         *rows,

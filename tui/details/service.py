@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Mode, Service, Snapshot, Task
+from backends.quoting import command_line
 from backends.redaction import redacted_words
 from backends.state.judged import listed_tasks, services_health
 from backends.state.placement import placement
@@ -203,7 +204,7 @@ def _update(sheet: Sheet, service: Service) -> None:
     if said:
         sheet.text((said, "muted"), hang=2)
     if changed:
-        sheet.text(("to undo it  ", "muted"), f"docker service rollback {service.name}", hang=2)
+        sheet.text(("to undo it  ", "muted"), command_line("docker service rollback", service.name), hang=2)
 
 
 def _errors(sheet: Sheet, service: Service) -> None:

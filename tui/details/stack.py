@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Mapping
 
 from backends.model import Service, Snapshot, Stack
+from backends.quoting import command_line
 from backends.state.judged import services_health
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
@@ -73,7 +74,7 @@ def stack_detail(stack: Stack, moment: Moment, cells: int, *, full: bool = False
                 sheet.words(h.error, "err" if h.severity == "err" else "")
     _rest(sheet, stack)
     _deployed(sheet, services, stack.name)
-    command = f"docker stack services {stack.name}"
+    command = command_line("docker stack services", stack.name)
     sheet.command(command)
     return Detail(stack.name, sheet.lines, _compact(stack, moment, cells), command)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from backends.model import Snapshot, Task
 from backends.model.task import BEFORE_RUNNING
+from backends.quoting import command_line
 from backends.state.placement import why_pending
 from backends.state.relations import relations
 from backends.state.service_health import KEPT, task_word
@@ -96,7 +97,7 @@ def task_detail(task: Task, moment: Moment, cells: int, *, full: bool = False) -
     _slot(sheet, task)
     if service is not None:
         sheet.fact("restart", restarts(service.restart, service.is_job))
-    command = f"docker inspect {task.id}"
+    command = command_line("docker inspect", task.id)
     sheet.command(command)
     return Detail(name, sheet.lines, _compact(task, moment, cells), command)
 
@@ -128,7 +129,7 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
         sheet.text(others)
         service = sheet.moment.snapshot.services.get(task.service_id)
         if service is not None:
-            sheet.text(("to undo it  ", "muted"), f"docker service rollback {service.name}", hang=2)
+            sheet.text(("to undo it  ", "muted"), command_line("docker service rollback", service.name), hang=2)
     if task.state == "pending":
         why = why_pending(task, sheet.moment.snapshot)
         if why is not None and not why.fitting:

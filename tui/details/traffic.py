@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from backends.model import Key, Kind, Service, Snapshot, Value
+from backends.quoting import command_line
 from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -178,7 +178,7 @@ def row_detail(row: TrafficRow, moment: Moment, cells: int) -> Detail:
         sheet.fact("over", row.flow.network)
         sheet.fact("", "no other container can reach it" if row.fault else row.how)
     name = called if row.flow.called.key else caller
-    command = f"dnet-tui flows {shlex.quote(name)} --tasks" if row.talks else ""
+    command = command_line("dnet-tui flows", name, "--tasks") if row.talks else ""
     sheet.command(command)
     return Detail(title, sheet.lines, compact, command)
 
@@ -253,7 +253,7 @@ def _quiet(sheet: Sheet, traffic: Traffic) -> None:
         sheet.text(_unmet(unmet), hang=2)
         shared = next((network.name for network in known.networks_of(unmet.called) if not network.ingress), "")
         if unmet.apart and shared:
-            command = f"docker service update --network-add {shared} {unmet.caller.name}"
+            command = command_line("docker service update --network-add", shared, unmet.caller.name)
             sheet.text(("to connect them  ", "muted"), command, indent=2, hang=2)
     sheet.more(len(found.unmet) - _MOST)
     since = f"since {clock(traffic.since, sheet.moment.now)}"

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
 from backends.model import Key, Kind, Node, Service, Task
+from backends.quoting import command_line
 from backends.state.health import node_health
 from backends.state.judged import listed_tasks, services_health
 from backends.state.placement import NodeVerdict, Placement, Test, why_pending
@@ -166,7 +166,7 @@ def _failing(name: str, service: Service | None, tasks: Sequence[Task], moment: 
             word = judged(health.word)
             sheet.text(word, f"   {_sentence(health.reason)}" if health.reason else "", hang=2)
         sheet.text("No failed tasks known; the swarm keeps only a few past tasks per slot.")
-        return Detail(f"Why {name}", sheet.lines, sheet.lines[:6], f"docker service ps --no-trunc {name}")
+        return Detail(f"Why {name}", sheet.lines, sheet.lines[:6], command_line("docker service ps --no-trunc", name))
     newest = wrong[0]
     if health is not None:
         sheet.text((f"{sym('fail')} ", "err"), _sentence(health.reason), hang=2)
@@ -199,10 +199,10 @@ def _where(sheet: Sheet, wrong: Sequence[Task]) -> None:
 
 
 def _ways(sheet: Sheet, service: Service) -> str:
-    lines = [f"docker service logs --tail 50 {service.name}"]
+    lines = [command_line("docker service logs --tail 50", service.name)]
     if service.previous_image not in ("", service.image):
-        lines.append(f"docker service rollback {service.name}")
-    lines.append(f"docker service ps --no-trunc {service.name}")
+        lines.append(command_line("docker service rollback", service.name))
+    lines.append(command_line("docker service ps --no-trunc", service.name))
     sheet.head("To fix it")
     for index, text in enumerate(lines, 1):
         remark = f"   back to {short_image(service.previous_image)}" if "rollback" in text else ""
@@ -221,7 +221,7 @@ _CHECKS = (
 
 
 def _node(node: Node, moment: Moment, cells: int) -> Detail:
-    sheet, name = Sheet(moment, cells), shlex.quote(node.name)
+    sheet = Sheet(moment, cells)
     h = node_health(node)
     sheet.text(judged(h.word), f"   {_sentence(h.reason)}" if h.reason else "", hang=2)
     if node.state != "ready":
@@ -237,8 +237,6 @@ def _node(node: Node, moment: Moment, cells: int) -> Detail:
         sheet.text("The swarm starts them on other nodes; data in local volumes stays on this node.")
     elif node.availability != "active":
         sheet.head("To fix it")
-        sheet.text(f"docker node update --availability active {name}")
-    command = (
-        "docker node inspect --pretty" if node.availability == "active" else "docker node update --availability active"
-    )
-    return Detail(f"Why {node.name}", sheet.lines, sheet.lines[:6], f"{command} {name}")
+        sheet.text(command_line("docker node update --availability active", node.name))
+    verb = ("inspect", "--pretty") if node.availability == "active" else ("update", "--availability", "active")
+    return Detail(f"Why {node.name}", sheet.lines, sheet.lines[:6], command_line("docker node", *verb, node.name))

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import os
-import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from backends import folders
+from backends import folders, quoting
 from backends.ssh import names
 from backends.ssh.target import NodeMapping, Target
 
@@ -138,7 +137,7 @@ def ssh_line(draft: MappingDraft, target: Target | None, hostname: str) -> str:
     words.append(f"{draft.user}@{host}" if draft.user else host)
     if draft.sudo == "yes":
         words += ["sudo", "-n"]
-    return f"{shlex.join(words)} docker system dial-stdio"
+    return f"{quoting.join(words)} docker system dial-stdio"
 
 
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:

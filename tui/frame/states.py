@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
+from backends.quoting import command_line
 from tui.frame import tabs, titles
 from tui.look.symbols import sym
 from tui.tables.spec import Moment
@@ -186,7 +187,7 @@ def not_a_manager(moment: Moment, view: str, width: int) -> tuple[Line, ...]:
         managers = ", ".join(address.rpartition(":")[0] or address for _, address in engine.swarm.remote_managers)
         rest = [f"Managers of this swarm: {managers}"] if managers else []
         first = managers.partition(",")[0]
-        rest.append(f"On a manager it shows all: dnet-tui -H ssh://USER@{first or 'MANAGER'}")
+        rest.append("On a manager it shows all: " + command_line("dnet-tui -H", f"ssh://USER@{first or 'MANAGER'}"))
     if engine.swarm.state == "locked":
         head = "The swarm state of this manager is locked."
         rest = [f"{moment.hint('^n')} unlocks it with its key; until then it is no manager, and runs no tasks."]

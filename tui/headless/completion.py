@@ -16,7 +16,7 @@ from importlib.resources import files
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from backends import folders
+from backends import folders, quoting
 from tui import cli
 from tui.cli import Option, StartOptions, UsageError
 from tui.frame import tabs
@@ -191,7 +191,7 @@ class _Line:
 
         if not self._arguments and "docker".startswith(typed):
             return [("docker", "a docker command that changes something")]
-        text = f"{shlex.join(self._arguments)} {typed and shlex.quote(typed)}"
+        text = f"{quoting.join(self._arguments)} {typed and quoting.quote(typed)}"
         found = complete(text, len(text), CompletionContext(self._snapshot("containers", "tree", "images")))
         if found.source is Source.FILE:
             return [_PATHS]

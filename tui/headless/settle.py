@@ -11,6 +11,7 @@ from typing import Self
 from backends.api import Cluster
 from backends.errors import BackendError, NotManager, TimedOut, Unreachable
 from backends.model import Changes, Kind, Link, LinkState, Node, Snapshot
+from backends.quoting import command_line
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})
@@ -93,7 +94,7 @@ def _elsewhere(snapshot: Snapshot) -> str:
         return ""
     managers = [address for _, address in snapshot.engine.swarm.remote_managers] if snapshot.engine else []
     where = managers[0].rpartition(":")[0] if managers else "MANAGER"
-    return f"Ask a manager: dnet-tui -H ssh://{where} ..."
+    return f"Ask a manager: {command_line('dnet-tui -H', f'ssh://{where}')} ..."
 
 
 def _listed(snapshot: Snapshot, kind: Kind, node_id: str) -> bool:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from typing import TYPE_CHECKING
 
+from backends import quoting
 from backends.model import Key
 from tui.actions.own_commands import OwnCommand
 from tui.screens.yes_no import YesNo
@@ -25,7 +25,7 @@ async def run_own(screen: ScreenUi, key: Key, name: str) -> None:
         return
     words = command.words(screen.cluster.snapshot, key)
     title = command.title or name
-    if command.ask and not await YesNo.answered(screen, f"{title}?", (shlex.join(words),), "runs it"):
+    if command.ask and not await YesNo.answered(screen, f"{title}?", (quoting.join(words),), "runs it"):
         screen.hint("cancelled, nothing was run")
         return
     try:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from backends.model import Key, Kind, Service, Snapshot
+from backends.quoting import command_line
 from backends.state.mentions import mentioned
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -89,8 +90,8 @@ class TracePrompt(Asked):
 
     def right(self) -> str:
         if self._key is None:
-            return f"dnet-tui trace {self._chosen or 'FROM'} {self._port}"
-        return f"dnet-tui trace {name_of(self._snapshot, self._key)} {self._chosen or 'TO[:PORT]'}"
+            return command_line("dnet-tui trace", self._chosen or "FROM", self._port)
+        return command_line("dnet-tui trace", name_of(self._snapshot, self._key), self._chosen or "TO:PORT")
 
     def _offers(self) -> list[Offer]:
         typed = self._edit.text.partition(":")[0].lower()

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from backends import folders
 from backends.model import Key, Kind
+from backends.quoting import command_line
 from backends.state.alarms import WAYS, Alarm, Alarms, Rule
 from backends.state.wording import times
 from tui.details.sheet import Sheet, grid, labelled, one_row, spaced
@@ -69,7 +70,7 @@ def _detail(alarm: Alarm, alarms: Alarms, moment: Moment, cells: int) -> Detail:
     wait = [f'for = "{rule.wait:.0f}s"'] if rule.check else []
     for text in (f"[alarms.{rule.id}]", *wait, f"tell = [{ways}]"):
         sheet.text(text)
-    command = f"dnet-tui check {rule.check}" if rule.check else ""
+    command = command_line("dnet-tui check", rule.check) if rule.check else ""
     if command:
         sheet.head("For your monitoring", line((moment.hint("c"), "strong bold"), (" copies", "muted")))
         sheet.text(command)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from backends.folders import short
 from backends.model import Key, Kind, Snapshot
+from backends.quoting import command_line
 from tui.actions.files import short_name
 from tui.details.sheet import Sheet, one_row
 from tui.look.symbols import sym
@@ -105,8 +105,8 @@ def _bytes(data: bytes, width: int) -> list[Line]:
 
 def _command(capture: Capture, snapshot: Snapshot) -> str:
     """The command for scripts that captures the same."""
-    names = " ".join(shlex.quote(short_name(snapshot, key)) for key in capture.keys)
-    return " ".join(f"dnet-tui capture {names} {capture.wanted} -w capture.pcap".split())
+    names = (short_name(snapshot, key) for key in capture.keys)
+    return command_line("dnet-tui capture", *names, *str(capture.wanted).split(), "-w", "capture.pcap")
 
 
 def _footer(capture: Capture | None, moment: Moment, cells: int) -> Sequence[Line]:

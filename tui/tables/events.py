@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from backends.api import EventLog, Json
 from backends.model import Changes, Event, EventSource, Key, Kind, Snapshot, Value
+from backends.quoting import command_line
 from tui.details.events import clock_apart, event_action, event_key, event_node, event_object, event_time
 from tui.details.sheet import Sheet, one_row
 from tui.look.symbols import sym
@@ -109,7 +110,7 @@ class _Rows:
         if told:
             sheet.head("Attributes")
             sheet.pairs("", told)
-        command = f"docker events --since {event.time - 5:.0f} --until {event.time + 5:.0f}"
+        command = command_line("docker events --since", round(event.time - 5), "--until", round(event.time + 5))
         sheet.command(command)
         compact = (
             one_row("action", event_action(event), f"   {event.text}", cells=cells),

@@ -15,6 +15,7 @@ from pathlib import Path
 from backends import docker_config, folders
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.image_reference import registry_of
+from backends.quoting import command_line
 
 #: Docker Hub's key in ``auths``.
 _HUB = "https://index.docker.io/v1/"
@@ -64,7 +65,9 @@ def _of_file(config: docker_config.DockerConfig, server: str) -> Mapping[str, st
     named = server if server in config.auths else next((key for key in config.auths if _host(key) == server), "")
     found = config.auths.get(named, {})
     if "damaged" in found:
-        raise refuse(f"The credentials for {named} in {config.path} cannot be read.", _FLAG, f"docker login {named}")
+        raise refuse(
+            f"The credentials for {named} in {config.path} cannot be read.", _FLAG, command_line("docker login", named)
+        )
     return {**found, "serveraddress": named} if named else {}
 
 

@@ -25,6 +25,7 @@ from backends.change.service.parts import Build, Given
 from backends.change.spec import Spec, as_object, assign, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, query, segment
 from backends.errors import BackendError, NotFound
+from backends.quoting import command_line
 
 CREATED = "{id}"
 """Stands for the ID of the new container where it is started."""
@@ -355,4 +356,4 @@ async def stays(answers: Sequence[Json], engine: Lookup) -> str:
     except BackendError:
         return ""
     name = str(found.get("Name", "")).removeprefix("/")
-    return f"The container {name} was created and stays: docker rm {name} removes it." if name else ""
+    return f"The container {name} was created and stays: {command_line('docker rm', name)} removes it." if name else ""

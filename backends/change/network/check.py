@@ -26,6 +26,7 @@ from backends.change.network.users import PREDEFINED
 from backends.change.spec import mapping
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Container, Kind, Network, Snapshot
+from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
 
@@ -99,7 +100,7 @@ def _ingress(request: NetworkCreate, snapshot: Snapshot) -> Iterator[Diagnostic]
     present = next((n for n in snapshot.networks.values() if n.ingress), None)
     if present is not None:
         sentence = f"There is already an ingress network: {present.name}."
-        yield error(sentence, "ingress", f"docker network rm {present.name} first")
+        yield error(sentence, "ingress", f"{command_line('docker network rm', present.name)} first")
 
 
 def _subnets(
@@ -306,7 +307,11 @@ def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) 
 def _of_container(container: Container, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
     if relations(snapshot).attachment(container, network) is not None:
         sentence = f"{container.name} is already on {network.name}"
-        yield error(f"{sentence}.", "CONTAINER", f"docker network disconnect {network.name} {container.name} first")
+        yield error(
+            f"{sentence}.",
+            "CONTAINER",
+            f"{command_line('docker network disconnect', network.name, container.name)} first",
+        )
     if container.network_mode in ("host", "none") or container.network_mode.startswith("container:"):
         sentence = (
             f"{container.name} shares the network of {container.network_mode.replace('container:', 'container ')}"
@@ -318,7 +323,7 @@ def _of_container(container: Container, network: Network, snapshot: Snapshot) ->
         yield warning(
             f"{container.name} is a task of {container.service_name}: the next one will not be on {network.name}.",
             "CONTAINER",
-            f"docker service update --network-add {network.name} {container.service_name}",
+            command_line("docker service update --network-add", network.name, container.service_name),
         )
     if container.state not in ("running", "paused"):
         sentence = f"{container.name} is {container.state}: any network is accepted now, and may fail when it starts."
@@ -408,21 +413,21 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
             yield error(
                 f"{network.name} is in use by {plural(len(users.services), 'service')}: {services}.",
                 "NETWORK",
-                f"docker service update --network-rm {network.name} for each, or remove them",
+                f"{command_line('docker service update --network-rm', network.name)} for each, or remove them",
             )
         standing = [c for c in users.containers if not c.task_id]
         running = [c.name for c in standing if c.state in RUNNING]
         stopped = [c.name for c in standing if c.name not in running]
         if running:
             sentence = f"{network.name} has active endpoints: {listing(running)}."
-            yield error(sentence, "NETWORK", f"docker network disconnect {network.name} for each")
+            yield error(sentence, "NETWORK", f"{command_line('docker network disconnect', network.name)} for each")
         elif stopped:
             again = "it" if len(stopped) == 1 else "they"
             yield warning(
                 f"{listing(stopped)}, stopped, {'needs' if len(stopped) == 1 else 'need'} {network.name}: "
                 f"{again} could not start again.",
                 "NETWORK",
-                f"docker network disconnect {network.name} for each first",
+                f"{command_line('docker network disconnect', network.name)} for each first",
             )
         gone.add(network.id)  # one that is made from another goes first
         others = (one for one in snapshot.networks.values() if network.config_only and one.id not in gone)

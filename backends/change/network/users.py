@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from msgspec.structs import replace as changed
 
+from backends import quoting
 from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snapshot, Task
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
@@ -97,7 +97,7 @@ def _services(network: Network, snapshot: Snapshot) -> Iterator[Holder]:
     for service in known.services_on(network):
         own = [t for t in tasks if t.service_id == service.id]
         vip = next((v.address for v in service.virtual_ips if v.network_id == network.id), "")
-        line = shlex.join(["docker", "service", "update", "--network-rm", network.name, service.name])
+        line = quoting.join(["docker", "service", "update", "--network-rm", network.name, service.name])
         count = len(own) or service.running
         cost = f"{plural(count, 'task')} restart{'s' if count == 1 else ''}"
         if network.ingress:
@@ -134,7 +134,7 @@ def _containers(network: Network, snapshot: Snapshot) -> Iterator[Holder]:
             snapshot.node_name(container.node_id),
             _bare(attached.ipv4 or attached.ipv6) if attached else "",
             "it keeps running" if runs else "it stays stopped, and starts without it",
-            shlex.join(["docker", "network", "disconnect", network.name, container.name]),
+            quoting.join(["docker", "network", "disconnect", network.name, container.name]),
         )
 
 
@@ -159,7 +159,7 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[Holder]:
             snapshot.node_name(end.node_id),
             _bare(end.ipv4 or end.ipv6),
             "nothing: its container is gone",
-            shlex.join(["docker", "network", "disconnect", "--force", network.name, end.name]),
+            quoting.join(["docker", "network", "disconnect", "--force", network.name, end.name]),
         )
     for other in snapshot.networks.values():
         if network.config_only and other.config_from == network.name and other.node_id in ("", network.node_id):

@@ -11,6 +11,7 @@ from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, N
 from backends.change.request import Request
 from backends.change.verb import CheckContext
 from backends.model import Kind, Node, Snapshot
+from backends.quoting import command_line
 from backends.state.wording import listing
 
 
@@ -50,7 +51,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> It
                 f"node {node.name} is a cluster manager and is a member of the raft cluster. It must be demoted to "
                 "worker before removal"
             )
-            yield error(sentence, "NODE", f"docker node demote {node.name} first")
+            yield error(sentence, "NODE", f"{command_line('docker node demote', node.name)} first")
         elif node.state == "ready" and not request.options.flag("force"):
             sentence = f"node {node.name} is not down and can't be removed"
             yield error(sentence, "NODE", "docker swarm leave on it first, or --force")

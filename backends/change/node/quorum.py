@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from backends.model import Node, Snapshot
+from backends.quoting import command_line
 from backends.state.wording import listing, plural
 
 
@@ -92,8 +93,8 @@ def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
         after = Votes(before.managers, before.reachable - sum(map(is_reachable, going)))
     first = _first(snapshot, going)
     if after.managers and demoting(going, snapshot).after.held:
-        names = " ".join(node.name for node in going)
-        first = (f"demote it first, so that it leaves the count: docker node demote {names}", *first)
+        command = command_line("docker node demote", *(node.name for node in going))
+        first = (f"demote it first, so that it leaves the count: {command}", *first)
     return _change(before, after, f"{_names(going)} leaving", first)
 
 
@@ -118,7 +119,7 @@ def _first(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
     down = sorted(n.name for n in others if is_manager(n) and not is_reachable(n))
     if workers:
         names = f", {' or '.join(workers[:2])}" if len(workers) > 1 else ""
-        ways = [f"promote another node first{names}: docker node promote {workers[0]}"]
+        ways = [f"promote another node first{names}: {command_line('docker node promote', workers[0])}"]
     else:
         ways = ["add another manager first: docker swarm join-token manager"]
     if down:

@@ -19,6 +19,7 @@ from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult
 from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, Conflict, NotFound, ReadOnly
+from backends.quoting import command_line
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.wording import listing
 
@@ -92,7 +93,9 @@ def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
     made = [(step.path.split("/")[1].removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
     if made and not entry.undo and not nested(steps[0].body, "Name"):
         kind, id = made[0]
-        entry = replace(entry, undo=f"docker {kind} rm {'--force ' if kind == 'container' else ''}{id}", lost="")
+        entry = replace(
+            entry, undo=command_line("docker", kind, "rm", *(["--force"] if kind == "container" else []), id), lost=""
+        )
     return replace(entry, objects=entry.objects or tuple(f"{kind}/{id}" for kind, id in made))
 
 

@@ -26,6 +26,7 @@ from backends.change.stack.settled import IMAGE_LABEL
 from backends.change.steps import Recorder, segment
 from backends.errors import NotFound
 from backends.model import STACK_LABEL
+from backends.quoting import command_line
 
 #: Fields of a container's spec that a compose file has under another name, with the same value.
 _SAME: Mapping[str, str] = {
@@ -103,7 +104,10 @@ def written(
     for spec in sorted(specs, key=lambda spec: (not spec["Name"].startswith(f"{stack}_"), spec["Name"])):
         writer.add_service(copy.deepcopy(spec))
     file = _escaped({"version": f"3.{writer.version}", **_lean(writer.sections)})
-    comments = [f"docker stack deploy --resolve-image changed -c FILE {stack}", *dict.fromkeys(writer.comments)]
+    comments = [
+        command_line("docker stack deploy --resolve-image changed -c FILE", stack),
+        *dict.fromkeys(writer.comments),
+    ]
     head = "".join(f"# {' '.join(comment.split())}\n" for comment in comments)
     text = yaml.dump(file, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=1 << 30)
     return WrittenStack(head + text, writer.files, tuple(dict.fromkeys(writer.lost)))

@@ -8,6 +8,7 @@ from typing import Any
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, Lookup, segment
 from backends.change.swarm.requests import SwarmCa, SwarmInit, SwarmJoin, SwarmJoinToken, SwarmUnlockKey, SwarmUpdate
+from backends.quoting import command_line
 
 
 async def init(request: SwarmInit, compiled: Compiled, answers: Sequence[Any], engine: Lookup) -> dict[str, str]:
@@ -59,7 +60,11 @@ async def _join_lines(node: str, engine: Lookup, roles: tuple[str, ...]) -> dict
     swarm = as_object(await engine.call("GET", "/swarm"))
     address = nested(found, "ManagerStatus", "Addr") or ""
     tokens = {role: nested(swarm, "JoinTokens", role.capitalize()) for role in roles}
-    return {role: f"docker swarm join --token {token} {address}".rstrip() for role, token in tokens.items() if token}
+    return {
+        role: command_line("docker swarm join --token", *filter(None, (token, address)))
+        for role, token in tokens.items()
+        if token
+    }
 
 
 async def _unlock_key(engine: Lookup) -> dict[str, str]:

@@ -113,9 +113,10 @@ def test_the_command_is_copied_whole() -> None:
     content = box("service update --env-add KEY=hush --image x:2 web", [], production=False, screen=screen)
     shown = "\n".join(plain(row) for row in content.body(Moment(world(), 0.0), 98))
     assert "hush" not in shown
-    # WHEN it is copied THEN it can be run
+    # WHEN it is copied THEN only ^y brings the secret
     content.press("c", "c")
-    assert screen.copied == ["docker service update --image x:2 --env-add KEY=hush web"]
+    content.press("ctrl+y", None)
+    assert screen.copied == [f"docker service update --image x:2 --env-add KEY={key} web" for key in ("***", "hush")]
 
 
 PLANS = {

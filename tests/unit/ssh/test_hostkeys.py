@@ -83,7 +83,7 @@ def test_a_changed_key_names_the_line_of_the_old_one(tmp_path: Path) -> None:
     assert (error.file, error.line) == (str(tmp_path / "kh"), 4)
     assert error.old_fingerprint == key("old").get_fingerprint()
     assert error.known_as == (f"other ({tmp_path / 'kh'} line 3)",)
-    assert "ssh-keygen -R 'worker'" in error.hint
+    assert "ssh-keygen -R worker -f " in error.hint
 
 
 def test_a_key_of_another_type_is_a_change_as_well(tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from backends import quoting
 from backends.model import Key, Kind, Snapshot
 from backends.state.wording import listing
 from tui.actions.entering import entrances
@@ -281,7 +282,7 @@ def _exec(action: ActionSpec, words: list[str], known: LineContext) -> Command |
     applies = verdict(action, context)
     if applies is not True:
         return as_sentence(applies)
-    ran = shlex.join(line.request.command) if line.request.command else "a shell"
+    ran = quoting.join(line.request.command) if line.request.command else "a shell"
     user = f" as {line.request.user}" if line.request.user else ""
     name = name_of(known.snapshot, found[0].key)
     return Command(action, context, f"Runs {ran} in container {name}{user}, with the whole terminal.")

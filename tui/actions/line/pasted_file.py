@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 from hashlib import sha256
 
-from backends import folders
+from backends import folders, quoting
 
 _COMPOSE = re.compile(r"^services:\s*(?:#.*)?$", re.MULTILINE)
 
@@ -23,4 +22,4 @@ def kept_compose(text: str) -> str:
         folders.keep(path, text)
     except OSError:
         return ""
-    return shlex.quote(path)
+    return quoting.quote(path)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from backends.joining.preflight import join_address
+from backends.quoting import command_line
 from tui.details.machines.join_progress import rule
 from tui.frame.titles import keys
 from tui.look.symbols import sym
@@ -52,7 +53,7 @@ def tokens_rows(secrets: Secrets, moment: Moment, cells: int) -> list[Line]:
         (MANAGER, "To join as a manager", "manager", "m", "C"),
     ):
         out += _secret(which, title, shown("show-" + name, show), secrets, moment, cells)
-        joins = f"docker swarm join --token ••• {address}".rstrip()
+        joins = command_line("docker swarm join --token •••", *filter(None, [address]))
         out += _fact("line", line(joins, "   ", keys((shown("copy-" + name, copy), "copies it with the token"))), room)
     autolock = snapshot.swarm is not None and snapshot.swarm.autolock
     if autolock:
@@ -151,4 +152,4 @@ def copied(which: str, secret: str, moment: Moment) -> str:
     """Text to copy: the whole docker command, or the key."""
     if which == UNLOCK:
         return secret
-    return f"docker swarm join --token {secret} {join_address(moment.snapshot)}".rstrip()
+    return command_line("docker swarm join --token", secret, *filter(None, [join_address(moment.snapshot)]))

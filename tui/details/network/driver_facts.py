@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from backends.quoting import command_line
 from backends.state.drivers import purpose
 
 
@@ -147,5 +148,5 @@ def driver_fact(name: str) -> DriverFact:
         "Services on it run only on nodes with the plugin",
         "The plugin creates networks and endpoints; the engine moves the interfaces into the sandbox.",
         limits="Nodes without the plugin cannot run tasks on such a network.",
-        create=f"docker network create --driver {name} NAME",
+        create=command_line("docker network create --driver", name, "NAME"),
     )

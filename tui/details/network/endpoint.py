@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Attachment, Container, Endpoint, Key, Kind, Network, Snapshot, Task, Value
+from backends.quoting import command_line
 from backends.state.health import container_health
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -197,7 +198,7 @@ def endpoint_detail(row: EndpointRow, moment: Moment, cells: int) -> Detail:
     elif not row.balancer:
         sheet.head("Sandbox", "unknown")
         sheet.text(("Its container is on a node that is not connected.", "muted"))
-    command = f"docker network inspect --verbose {network.name}" if network else ""
+    command = command_line("docker network inspect --verbose", network.name) if network else ""
     sheet.command(command)
     compact = (
         one_row("state", endpoint_state_line(row, moment), cells=cells),

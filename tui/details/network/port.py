@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind
+from backends.quoting import command_line
 from backends.state.ports import PublishedAt
 from backends.state.wording import listing
 from tui.details.sheet import Sheet, one_row
@@ -46,7 +47,11 @@ def port_detail(port: PublishedAt, moment: Moment, cells: int) -> Detail:
     sheet.head("How it works")
     sheet.text((_HOW[port.mode], "muted"))
     noun = "service" if port.service_id else "container"
-    command = f"docker {noun} inspect {port.name}" if port.service_id else f"docker port {port.name}"
+    command = (
+        command_line("docker", noun, "inspect", port.name)
+        if port.service_id
+        else command_line("docker port", port.name)
+    )
     sheet.command(command)
     compact = (
         one_row("target", f"{what} {port.name}, port {port.target}/{port.protocol}", cells=cells),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from backends.change.network.prune import Goes, Pruning, Stays, comes_to
+from backends.quoting import command_line
 from backends.state.wording import plural
 from tui.details.plan import section
 from tui.details.sheet import hung
@@ -89,7 +90,7 @@ def summary_rows(going: Sequence[Goes], older: float, label: str, cells: int) ->
         where = "" if first.network.is_swarm else f"   on {first.node}"
         rest = len(going) - 1
         more = f", and {plural(rest, 'more like it', 'more like it')}" if rest else ""
-        rows += _fact("equals", f"docker network rm {first.network.name}{where}{more}", cells)
+        rows += _fact("equals", f"{command_line('docker network rm', first.network.name)}{where}{more}", cells)
     only = [f"older than {_span(older)}" if older else "", f"with label {label}" if label else ""]
     if any(only):
         rows += _fact("only", " and ".join(filter(None, only)), cells)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.model import Key, Network, Service
+from backends.quoting import command_line
 from backends.state.health import network_health
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -248,7 +249,7 @@ def reach_detail(service: Service, moment: Moment, cells: int) -> Detail:
         sheet.gap()
         for note in notes:
             sheet.text(note, hang=2)
-    command = f"docker service inspect --pretty {service.name}"
+    command = command_line("docker service inspect --pretty", service.name)
     return Detail(
         f"{service.name} can reach",
         sheet.lines,

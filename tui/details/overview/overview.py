@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import EngineInfo
+from backends.quoting import command_line
 from backends.state.grouping import Memo
 from backends.state.judged import services_health
 from backends.state.relations import relations
@@ -197,7 +198,7 @@ def _outside(moment: Moment, engine: EngineInfo, width: int) -> list[Line]:
         next_.fact("swarm", state("none", "this engine is not in a swarm"))
         address = membership.node_addr or "ADDRESS"
         next_.fact("start one", (moment.hint("^n"), "strong bold"), (" here: ", "muted"),
-                   f"docker swarm init --advertise-addr {address}")  # fmt: skip
+                   command_line("docker swarm init --advertise-addr", address))  # fmt: skip
         next_.fact("join one", ("a manager lets it in over SSH: n in its Nodes", ""))
         next_.text(("By hand: docker swarm join --token TOKEN MANAGER:2377, as :tokens shows it there", "muted"))
     out = beside((Block("This engine", here.lines),), (width,), len(here.lines) + 1)
@@ -236,7 +237,7 @@ def _member(sheet: Sheet, engine: EngineInfo) -> None:
             hang=2,
         )
         first = managers[0].rpartition(":")[0] if managers else "MANAGER"
-        sheet.fact("go there", f"dnet-tui -H ssh://USER@{first}")
+        sheet.fact("go there", command_line("dnet-tui -H", f"ssh://USER@{first}"))
 
 
 __all__ = ["FINDINGS", "WIDE", "overview"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.model import Task
+from backends.quoting import command_line
 from backends.rollouts.rollout import Lane, Phase, ReplicaStep, Rollout, policy
 from backends.state.wording import plural, short_image
 from tui.details.errors import error_text, happened, last_words_block, last_words_rows
@@ -78,10 +79,10 @@ def equal_command(run: Rollout) -> str:
     """The docker command that repeats the change where the swarm still knows it; else the one that shows it."""
     name = run.service.name
     if run.phase.back and run.sides.by_hand:
-        return f"docker service rollback {name}"
+        return command_line("docker service rollback", name)
     if run.sides.images_differ and not run.phase.back:
-        return f"docker service update --image {short_image(run.service.image)} {name}"
-    return f"docker service ps --no-trunc {name}"
+        return command_line("docker service update --image", short_image(run.service.image), name)
+    return command_line("docker service ps --no-trunc", name)
 
 
 def rollout_detail(run: Rollout, moment: Moment, cells: int) -> Detail:

@@ -11,7 +11,6 @@ from typing import Any
 from backends.api import Cluster
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.flags import OptionSet
-from backends.change.cli.secrets import HIDDEN, is_secret_name
 from backends.change.cli.surroundings import Surroundings
 from backends.change.names import find_service
 from backends.change.request import Request
@@ -26,6 +25,7 @@ from backends.change.steps import query, segment
 from backends.change.story import Effect
 from backends.errors import BackendError, BadAnswer
 from backends.model import Key, Service, Snapshot
+from backends.redaction import redacted_value
 from backends.state.wording import listing, plural
 from tui.details.phrases import pace
 from tui.forms.lines import heading, pair, quiet, wrapped
@@ -186,8 +186,6 @@ def _difference(change: FieldChange, what: str, cells: int) -> list[Line]:
 def _shown(change: FieldChange) -> tuple[str, str]:
     """Writes both values in readable units, without secrets."""
     path = change.path
-    if "Env" in path and is_secret_name(path[-1]):
-        return (HIDDEN if change.before is not None else ""), (HIDDEN if change.after is not None else "")
     values = (change.before, change.after)
     last = path[-1] if path else ""
     if last == "Image":
@@ -204,7 +202,8 @@ def _shown(change: FieldChange) -> tuple[str, str]:
         return _pair(values, cpu)
     if last in _TIMES:
         return _pair(values, lambda nanoseconds: duration(nanoseconds / 1e9))
-    return change.values
+    old, new = change.values
+    return redacted_value(last, old), redacted_value(last, new)
 
 
 def _mount(mount: Any) -> str:

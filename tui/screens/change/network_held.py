@@ -9,6 +9,7 @@ from backends.change.network.users import Holder, Holds, holders, lost, name_of,
 from backends.errors import BackendError
 from backends.model import Key, Network, Snapshot
 from backends.network_survey import Survey, survey
+from backends.quoting import command_line
 from backends.state.wording import plural
 from tui.actions.changing import request_of
 from tui.details.network.held import held_rows
@@ -100,7 +101,7 @@ class HeldBox(Content):
             sentence=_sentence(self._held),
             missing=self._found.missing if network.is_swarm else (),
             lost=lost(network, self._snapshot),
-            tried=f"docker network rm {network.name}",
+            tried=command_line("docker network rm", network.name),
             said=self._original,
             tasks=self._screen.size.height >= 34,
         )

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from backends import quoting
 from backends.change.node.quorum import is_manager
 from backends.change.run.outcome import Outcome
 from backends.change.swarm.requests import SwarmLeave
 from backends.model import Key, Node
+from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.actions.changing import LinePreview, meaning, name_in_line, removal_lines
 from tui.actions.objects import name_of
@@ -104,34 +105,34 @@ def availability_box(screen: ScreenUi, keys: Sequence[Key]) -> NodeBox:
         others = [names[node.id] for node in nodes if node.availability != value]
         words = ["docker", "node", "update", "--availability", value]
         if others:
-            ways.append(NodeChange(label, tuple(shlex.join([*words, name]) for name in others)))
+            ways.append(NodeChange(label, tuple(quoting.join([*words, name]) for name in others)))
     managers = [names[node.id] for node in nodes if node.role == "manager"]
     workers = [names[node.id] for node in nodes if node.role != "manager"]
     if managers:
-        ways.append(NodeChange("Demote to worker", (shlex.join(["docker", "node", "demote", *managers]),)))
+        ways.append(NodeChange("Demote to worker", (quoting.join(["docker", "node", "demote", *managers]),)))
     if workers:
-        ways.append(NodeChange("Promote to manager", (shlex.join(["docker", "node", "promote", *workers]),)))
+        ways.append(NodeChange("Promote to manager", (quoting.join(["docker", "node", "promote", *workers]),)))
     return NodeBox(screen, keys, f"Availability and role of {listing([name_of(snapshot, key) for key in keys])}", ways)
 
 
 def removal_box(screen: ScreenUi, node: Node) -> NodeBox:
     """``^d`` on a node that is up: it leaves by itself and is then removed, or is removed by force."""
-    name, ways = shlex.quote(name_in_line(screen.moment.snapshot, node.key)), []
+    name, ways = name_in_line(screen.moment.snapshot, node.key), []
     if is_manager(node):
         told = "A manager has to be demoted to a worker before it can be removed."
-        ways.append(NodeChange("Demote it first", (f"docker node demote {name}",), told))
+        ways.append(NodeChange("Demote it first", (command_line("docker node demote", name),), told))
     else:
         if screen.cluster.nodes is not None and node.id != screen.moment.snapshot.node_id:
             told = f"Runs docker swarm leave on {node.name}, over SSH; then removes it, once the managers see it down."
-            lines = (f"docker swarm leave (on {node.name})", f"docker node rm {name}")
+            lines = (f"docker swarm leave (on {node.name})", command_line("docker node rm", name))
             ways.append(NodeChange("Let it leave, then remove it", lines, told, lambda: _leave(screen, node)))
         if node.availability != "drain":
-            ways.append(NodeChange("Drain it first", (f"docker node update --availability drain {name}",)))
+            ways.append(NodeChange("Drain it first", (command_line("docker node update --availability drain", name),)))
         told = (
             "Removes it while it is up: its tasks are started elsewhere, and the old ones run on until its engine "
             "is told to leave. For machines that cannot be reached any more."
         )
-        ways.append(NodeChange("Remove it by force", (f"docker node rm --force {name}",), told))
+        ways.append(NodeChange("Remove it by force", (command_line("docker node rm --force", name),), told))
     return NodeBox(screen, (node.key,), f"{node.name} is still up: how should it leave?", ways)
 
 

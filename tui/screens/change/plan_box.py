@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Sequence
 
 from backends.change.line import render
-from backends.change.plan import Verdict
+from backends.change.plan import Plan, Verdict
 from backends.change.run.changer import Prepared
 from backends.change.verbs import verb_of
 from tui.details.plan import plan_rows, request_rows
@@ -95,11 +95,11 @@ class PlanContent(Content):
         copies = "^y" if self._typed is not None and self.at == 0 else "c"
         pause = (("p", f"{self._milder[0]} instead"),) if self._milder is not None and copies == "c" else ()
         enter = (("enter", "does it"),) if self.typing else ()
-        return (("esc", "cancels"), *enter, (copies, "copies the command"), *pause, ("↑↓", "scroll"))
+        return (("esc", "cancels"), *enter, *_copy_keys(self._plan, copies), *pause, ("↑↓", "scroll"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "ctrl+y":
-            self._copy()
+            _copy_with_secrets(self._screen, self._plan)
             return True
         if self._typed is not None and self.at == 0:
             if key in ("up", "down", "pageup", "pagedown"):
@@ -110,7 +110,7 @@ class PlanContent(Content):
                 self._typed.press(key, character)
             return True
         if key == "c":
-            self._copy()
+            self._screen.copy(self._plan.shown, "the command")
             return True
         if key == "p" and self._milder is not None:
             self._screen.box.close()
@@ -118,9 +118,6 @@ class PlanContent(Content):
             self._screen.change(render(self._milder[1]), targets=self._prepared.keys)
             return True
         return False
-
-    def _copy(self) -> None:
-        self._screen.copy(self._plan.command, "the command")
 
     def chosen(self, act: str) -> None:
         if act == "closed":
@@ -159,11 +156,18 @@ class DryRun(Content):
         return self._prepared.changes and not self._screen.session.readonly
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "closes"), ("↑↓", "scroll"), ("c", "copies the command"), ("J", "copies the requests"))
+        return (
+            ("esc", "closes"),
+            ("↑↓", "scroll"),
+            *_copy_keys(self._prepared.plan, "c"),
+            ("J", "copies the requests"),
+        )
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
-            self._screen.copy(self._prepared.plan.command, "the command")
+            self._screen.copy(self._prepared.plan.shown, "the command")
+        elif key == "ctrl+y":
+            _copy_with_secrets(self._screen, self._prepared.plan)
         elif key == "J":
             self._screen.copy(json.dumps(self._prepared.plan.requests, indent=2), "the requests")
         else:
@@ -174,3 +178,15 @@ class DryRun(Content):
         self._screen.box.close()
         if act == "go":
             self._go()
+
+
+def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
+    """Returns the keys that copy a plan's command; ``key`` is ``^y`` where letters are typed into a field."""
+    if plan.shown == plan.command:
+        return ((key, "copies the command"),)
+    with_secrets = ("^y", "copies with secrets")
+    return (with_secrets,) if key == "^y" else ((key, "copies"), with_secrets)
+
+
+def _copy_with_secrets(screen: ScreenUi, plan: Plan) -> None:
+    screen.copy(plan.command, "the command" if plan.shown == plan.command else "the command with its secrets")

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
+from backends import quoting
 from backends.change.plan import Plan
 from backends.errors import BackendError
 from backends.model import Image, Key, Kind, Service, Task
@@ -162,11 +162,11 @@ class ScalePrompt(_OfServices):
         return f"Scale {self.name}"
 
     def lines(self) -> Sequence[str]:
-        return (shlex.join(["docker", "service", "scale", *(f"{name}={self.edit.text}" for name in self.names)]),)
+        return (quoting.join(["docker", "service", "scale", *(f"{name}={self.edit.text}" for name in self.names)]),)
 
     def update_line(self) -> str:
         value = self.edit.text if self.edit.text.isdecimal() else str(self._was)
-        return shlex.join(["docker", "service", "update", "--replicas", value, self.names[0]])
+        return quoting.join(["docker", "service", "update", "--replicas", value, self.names[0]])
 
     def rows(self, cells: int) -> Sequence[Line]:
         service, counts = self.service, self._counts
@@ -241,7 +241,7 @@ class ImagePrompt(_OfServices):
 
     def lines(self) -> Sequence[str]:
         words = ["docker", "service", "update", "--image", self.edit.text]
-        return [shlex.join([*words, name]) for name in self.names]
+        return [quoting.join([*words, name]) for name in self.names]
 
     def _candidates(self) -> list[Tag]:
         # Several services share tags only where they share the image.

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 
-from backends import folders
+from backends import folders, quoting
 from backends.change.stack.compile import swarm_id
 from backends.change.stack.memory import recall
 from backends.change.stack.written import compose_file
@@ -25,7 +24,7 @@ async def redeploy(screen: ScreenUi, name: str) -> None:
     if last.line:
         screen.change(last.line, targets=(), typed=last.line)
     else:
-        screen.edit_command(f"docker stack deploy {shlex.quote(name)} --compose-file ")
+        screen.edit_command(f"docker stack deploy {quoting.quote(name)} --compose-file ")
         screen.hint(f"{name} was not deployed from here: which file is it?")
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from backends import quoting
 from backends.change.run.outcome import Outcome
 from tui.forms.model import Form
 from tui.forms.registry import form_place
@@ -62,7 +62,7 @@ def create_network(
     screen: ScreenUi, name: str, created: Callable[[str], None], cancelled: Callable[[], None] = lambda: None
 ) -> None:
     """Opens the form of a new overlay network with its name filled in."""
-    line = shlex.join(["docker", "network", "create", "--driver", "overlay", name])
+    line = quoting.join(["docker", "network", "create", "--driver", "overlay", name])
     flow = CreateAndReturn(screen, form_place("network-create", line=line), created, cancelled)
     screen.create_and_return = flow
     screen.go(flow.place)

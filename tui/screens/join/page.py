@@ -11,6 +11,7 @@ from backends.errors import BackendError, ReadOnly, Unreachable
 from backends.joining.board import Board, JoinCandidate
 from backends.joining.door import Door
 from backends.model import Kind
+from backends.quoting import command_line
 from tui.actions.line.docker_lines import is_docker_text
 from tui.actions.spec import ActionSpec
 from tui.details.machines.join import Candidates, join_rows, mends
@@ -294,7 +295,7 @@ class JoinPage(OwnKeysPage, FactsPage):
     def _rotate(self) -> None:
         row = self._row
         if row is not None and row.progress is not None:
-            self.ui.change(f"docker swarm join-token --rotate {row.progress.role}", targets=())
+            self.ui.change(command_line("docker swarm join-token --rotate", row.progress.role), targets=())
 
     def _copy_mend(self, number: int) -> None:
         if self._row is not None:

@@ -7,6 +7,7 @@ from functools import partial
 
 from backends.errors import BackendError
 from backends.model import Kind
+from backends.quoting import command_line
 from tui.actions.swarm import leave_line
 from tui.details.machines.tokens import MANAGER, SHOWN_FOR, UNLOCK, WORKER, Secrets, copied, secret_of, tokens_rows
 from tui.places import Place
@@ -102,7 +103,7 @@ class TokensPage(OwnKeysPage, FactsPage):
     def _turn_autolock(self) -> None:
         swarm = self._moment.snapshot.swarm if self._moment is not None else None
         on = swarm is not None and swarm.autolock
-        self.ui.change(f"docker swarm update --autolock{'=false' if on else ''}", targets=())
+        self.ui.change(command_line("docker swarm update", "--autolock=false" if on else "--autolock"), targets=())
 
     async def _ask(self, which: str, *, copy: bool) -> None:
         """Asks for a secret, to be shown or copied."""

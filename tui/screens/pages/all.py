@@ -7,9 +7,11 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
+from backends import quoting
 from backends.api import Cluster, ExecRequest, Nodes
 from backends.errors import BackendError
 from backends.model import Key, Kind, Node
+from backends.quoting import command_line
 from tui.actions.entering import Entrance, entrances, left_out
 from tui.actions.objects import name_of
 from tui.details.answers import answer_rows, answers
@@ -58,7 +60,7 @@ class AllPage(FactsPage):
             case "all-again":
                 self._run()
             case "all-edit":
-                self.ui.edit_command(f"all {self._what()} -- {self.place.argument}")
+                self.ui.edit_command(f"all {quoting.quote(self._what())} -- {self.place.argument}")
             case "all-differing":
                 self._differing = not self._differing
                 self._show()
@@ -72,7 +74,7 @@ class AllPage(FactsPage):
         key = self.place.scope[-1] if self.place.scope else None
         if key is None or self._moment is None:
             return "nodes"
-        return shlex.quote(name_of(self._moment.snapshot, key))
+        return name_of(self._moment.snapshot, key)
 
     def rows(self, moment: Moment, width: int) -> Sequence[Line]:
         rows: list[Line] = [line(("command    ", "muted"), (self.place.argument, "strong bold")), BLANK]
@@ -90,7 +92,7 @@ class AllPage(FactsPage):
     def _equal(self) -> str:
         if not self.place.scope:
             return f"on each node: {self.place.argument}"
-        return f"dnet-tui exec --all {self._what()} -- {shlex.join(words(self.place.argument))}"
+        return command_line("dnet-tui exec --all", self._what(), "--", *words(self.place.argument))
 
     def counted(self, moment: Moment) -> Line:
         """Number of answers, and of different ones."""
@@ -196,7 +198,7 @@ def words(command: str) -> list[str]:
             parts = shlex.split(command)
         except ValueError:
             parts = []
-        quoted = shlex.join(parts) if parts else ""
+        quoted = quoting.join(parts) if parts else ""
         # Quotes alone need no shell: what is left is plain words.
         if parts and quoted == command:
             return parts

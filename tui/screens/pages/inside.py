@@ -11,6 +11,7 @@ from backends.api import Interest, Json
 from backends.change.spec import as_object
 from backends.errors import BackendError
 from backends.model import Container, Key, Kind
+from backends.redaction import redacted_text
 from backends.state.wording import plural
 from tui.details.load import load_block, percent
 from tui.details.sheet import Sheet
@@ -105,7 +106,7 @@ class InsidePage(InspectPage):
                     one.user,
                     line((percent(cpu), "" if cpu >= 0.05 else "muted")),
                     size(one.memory),
-                    one.command,
+                    redacted_text(one.command),
                 )
                 for one, cpu in live
             ]
