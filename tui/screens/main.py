@@ -550,8 +550,8 @@ class MainScreen(Screen[None]):
         from tui.actions.line.pasted_file import kept_compose
 
         text = event.text.strip()
-        if file := kept_compose(event.text):
-            self.edit_command(f"docker stack deploy --compose-file {file} ")
+        if quoted_file := kept_compose(event.text):
+            self.edit_command(f"docker stack deploy --compose-file {quoted_file} ")
         elif text.startswith(":") or is_docker_text(text):
             self.edit_command(text.lstrip(": "))
         elif text.startswith("/") and self.page.filterable:

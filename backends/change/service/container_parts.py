@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from backends import quoting
 from backends.change.cli import numbers
 from backends.change.cli.check_values import capability
 from backends.change.cli.flag_error import refuse
@@ -119,7 +120,8 @@ class HealthPart:
         test = check.get("Test") or []
         if test[:1] == ["NONE"]:
             return {"no-healthcheck": ("true",)}
-        found = {"health-cmd": (" ".join(test[1:]),)} if test else {}
+        join = quoting.join if test[:1] == ["CMD"] else " ".join
+        found = {"health-cmd": (join(test[1:]),)} if test else {}
         for flag, field in self._fields.items():
             if flag != "health-cmd" and check.get(field):
                 show = str if flag == "health-retries" else numbers.show_duration

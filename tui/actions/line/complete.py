@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from backends import quoting
 from backends.model import Key, Kind
 from tui.actions.entering import HELD
 from tui.actions.forwarding import exposed
@@ -298,4 +298,4 @@ def _names(prefix: str, kinds: Iterable[Kind], known: LineContext) -> list[tuple
 
 
 def _quoted(name: str) -> str:
-    return shlex.quote(name)
+    return quoting.quote(name)
