@@ -97,8 +97,9 @@ def detail(row: Compared, names: Names, moment: Moment, cells: int) -> Detail:
     inside = names.inside
     if inside is not None:
         sheet.head("Its resolver")
-        sheet.fact("asks", listing(inside.servers) or "nobody", _whose(inside.servers))
-        sheet.fact("search", listing(inside.domains) or "none")
+        if inside.servers or "resolv.conf" not in inside.warning:
+            sheet.fact("asks", listing(inside.servers) or "nobody", _whose(inside.servers))
+            sheet.fact("search", listing(inside.domains) or "none")
         if inside.warning:
             sheet.words(inside.warning, "warn")
     return Detail(row.known.name, sheet.lines, compact, fault.mend if fault is not None else "")

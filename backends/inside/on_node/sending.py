@@ -193,7 +193,8 @@ def resolve(name: str, resolver: Resolver, limit: float) -> "dict[str, Any]":
     order = [name] + ["%s.%s" % (name, domain) for domain in domains]
     if name.count(".") < dots and not name.endswith("."):
         order = order[1:] + order[:1]
-    found["result"] = "no server" if not servers else found["result"]
+    if not servers:
+        found["result"] = "file not read" if "resolv.conf" in resolver.warning else "no server"
     for full in order:
         for server in servers[:3]:
             code, addresses = ask(server, full, limit)
