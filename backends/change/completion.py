@@ -52,7 +52,6 @@ _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType
     {
         "mount": {
             **dict.fromkeys(MOUNT_KEYS, ()),
-            "type": MOUNT_TYPES,
             "source": Source.VOLUME,
             "readonly": ("true", "false"),
             "bind-propagation": ("rprivate", "private", "rshared", "shared", "rslave", "slave"),
@@ -173,7 +172,7 @@ def _of_value(flag: Flag, typed: str, known: CompletionContext) -> tuple[str, st
         if not equals:
             rest = (k for k in keys if f",{k}=" not in f",{done}")
             return ahead, field, tuple(Candidate(f"{k}=", more=True) for k in rest), Source.NONE, False
-        behind = keys.get(key.lower(), ())
+        behind = _mount_types(flag) if (flag.type.name, key) == ("mount", "type") else keys.get(key.lower(), ())
         if behind is Source.VOLUME and "type=volume" not in done and "type=" in done:
             behind = Source.FILE if "type=bind" in done else ()
         of = behind if isinstance(behind, Source) else Source.NONE
@@ -196,6 +195,11 @@ def _made(flag: Flag, ahead: str, typed: str, source: Source, known: CompletionC
             yield replace(one, text=ahead + one.text)
 
 
+def _mount_types(flag: Flag) -> tuple[str, ...]:
+    """Only a container can mount an image; a service's flag is the one with a part of the spec."""
+    return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
+
+
 def _plain(flag: Flag, typed: str, known: CompletionContext) -> Iterable[Candidate]:
     if flag.choices or flag.is_bool:
         return choices(flag)
@@ -204,7 +208,7 @@ def _plain(flag: Flag, typed: str, known: CompletionContext) -> Iterable[Candida
     if flag.name.startswith("placement-pref"):
         return preferences(known)
     if flag.type.name == "mount":
-        return (Candidate(f"type={kind},", more=True) for kind in MOUNT_TYPES)
+        return (Candidate(f"type={kind},", more=True) for kind in _mount_types(flag))
     if flag.type.name == "ulimit":
         return (Candidate(f"{name}=", more=True) for name in ULIMIT_NAMES)
     return _of_source(flag, flag.source, typed, known)

@@ -12,6 +12,7 @@ import pytest
 from backends.api import Interest
 from backends.change.line import parse_line
 from backends.change.network.mesh import renewed_mesh
+from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.shared import Share, shared_network
 from backends.change.network.subnets import read
@@ -58,12 +59,12 @@ async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AllOrNone]:
     shares = [
         Share(node, "eth0", part) for node, part in zip(("worker1", "worker2"), parts, strict=True) if part is not None
     ]
+    await until(lambda: cluster.snapshot.engine is not None, "the manager's engine")
+    change = shared_network(NetworkCreate(name="lan"), "macvlan", subnet, str(subnet[1]), shares, ())
     try:
-        yield await _planned(
-            cluster, shared_network(NetworkCreate(name="lan"), "macvlan", subnet, str(subnet[1]), shares, ())
-        )
+        yield await _planned(cluster, with_placeholder(change, cluster.snapshot.engine))
     finally:
-        for node, name in (("manager1", "lan"), ("worker1", "lan-conf"), ("worker2", "lan-conf")):
+        for node, name in (("manager1", "lan"), *((node, "lan-conf") for node in lab.nodes)):
             with contextlib.suppress(Exception):
                 lab.nodes[node].docker("network", "rm", name)
 

@@ -39,6 +39,7 @@ def _complete(line: str) -> Completion:
         ("service create --network name=a", "name=a", "name=app"),
         ("service create --network name=app,al", "name=app,al", "name=app,alias="),
         ("service create --mount ", "", "type=volume,"),
+        ("docker run --mount type=im", "type=im", "type=image"),
         ("service create --mount type=b", "type=b", "type=bind"),
         ("service create --mount type=volume,s", "type=volume,s", "type=volume,source="),
         ("service create --mount type=bind,bind-prop", "type=bind,bind-prop", "type=bind,bind-propagation="),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from backends.change.line import render
 from backends.model import PublishedPort, Snapshot
 from backends.routes import KnownRoutes, NodeRoutes
@@ -22,14 +24,17 @@ def _snapshot() -> Snapshot:
     return world(nodes=nodes)
 
 
-def _shared(**values: str) -> Form:
+def _shared(api: str = "1.41", **values: str) -> Form:
     """The form on three nodes, of which the last is down."""
     machines = tuple(
         NodeRoutes(id, id, (), (Interface(card, (f"{_snapshot().nodes[id].address}/24",)),), card)
         for id, card in _CARDS.items()
     )
     spec = form("network-shared")
-    found = make(spec.for_cluster(spec, _snapshot()), _snapshot())
+    engine = _snapshot().engine
+    assert engine is not None
+    snapshot = world(nodes=_snapshot().nodes, engine=msgspec.structs.replace(engine, api_version=api))
+    found = make(spec.for_cluster(spec, snapshot), snapshot)
     found.begin(Gathered(extra=KnownRoutes(machines, (("w2", "down, not asked"),), NOW)))
     found.fill({name.replace("_", "-"): (text,) for name, text in {"NETWORK": "lan", **values}.items()})
     return found
@@ -57,6 +62,13 @@ def test_what_is_typed_for_a_node_wins_and_one_can_be_left_out() -> None:
     assert len(lines) == 2
     assert "--ip-range 10.30.0.16/28 --opt parent=ens5.130" in lines[0]
     assert "--driver ipvlan" in lines[1]
+
+
+def test_a_current_manager_that_is_left_out_gets_a_placeholder() -> None:
+    placeholder = "docker network create --config-only --opt parent=left-out lan-conf"
+    assert _lines(_shared("1.49", on_mgr="none"))[1] == placeholder
+    assert placeholder not in _lines(_shared("1.48", on_mgr="none"))
+    assert placeholder not in _lines(_shared("1.49"))
 
 
 def test_a_wrong_value_gets_one_sentence_at_its_field() -> None:

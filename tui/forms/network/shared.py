@@ -14,6 +14,7 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_name, find_node
 from backends.change.network import subnets
 from backends.change.network.driver_options import PARENT
+from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.shared import Share, card_of, divided, shared_network, upper_half
 from backends.change.network.subnets import Subnet
@@ -152,7 +153,9 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     if not isinstance(request, NetworkCreate) or subnet is None or all(share.why_not for share in shares):
         return ()
     gateway = view.text("gateway") or str(subnet[1])
-    return shared_network(request, view.text("kind") or "macvlan", subnet, gateway, shares, facts.seen(view).machines)
+    driver, machines = view.text("kind") or "macvlan", facts.seen(view).machines
+    change = shared_network(request, driver, subnet, gateway, shares, machines)
+    return with_placeholder(change, view.moment.snapshot.engine)
 
 
 def _to_flags(values: Values) -> Values:
