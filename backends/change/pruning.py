@@ -13,7 +13,7 @@ from typing import Any, ClassVar, TypeVar
 
 from backends import docker_config, folders
 from backends.change.cli import value_types as types
-from backends.change.cli.flag_error import BadCommand, meant, refuse
+from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Flag, FlagTable, Section
 from backends.change.cli.numbers import parse_duration
 from backends.change.cli.surroundings import Surroundings
@@ -22,6 +22,7 @@ from backends.change.request import Request
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
 from backends.change.verb import CheckContext
 from backends.model import Container, Image, Network, Snapshot, Volume
+from backends.state.wording import listing
 
 PRUNE = FlagTable(
     (
@@ -57,7 +58,7 @@ class Prune(Request):
         given = self.filters
         for name in given:
             if name not in self.accepted:
-                raise refuse(f"invalid filter '{name}'", "filter", meant(name, self.accepted))
+                raise refuse(f"invalid filter '{name}'", "filter", f"it takes {listing(self.accepted, 10)}")
         if len(given.get("until", ())) > 1:
             raise refuse("more than one until filter specified", "filter", "give one of them")
         until = _until(given["until"][0], snapshot) if "until" in given else None
