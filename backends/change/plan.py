@@ -14,10 +14,14 @@ from backends.change.cli.surroundings import Surroundings
 from backends.change.diagnostic import Diagnostic, Severity, said
 from backends.change.line import redacted_line, render
 from backends.change.network.subnets import Route
+from backends.change.predict import summary
+from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
+from backends.change.predict.inspector import EngineOf, Inspector
+from backends.change.predict.writes import predicted
 from backends.change.request import Request
 from backends.change.spec import Spec
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
-from backends.change.story import Danger, Story, Undo
+from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
@@ -91,6 +95,16 @@ class Plan(Story):
         return tuple(f for f in self.findings if f.severity is Severity.ERROR)
 
     @property
+    def effects(self) -> tuple[PredictedEffect, ...]:
+        """The prediction; empty in a preview."""
+        return self.compiled.effects if self.compiled is not None else ()
+
+    @property
+    def danger(self) -> Danger:
+        """The risk level, which follows from the prediction alone."""
+        return danger_of(self.effects)
+
+    @property
     def verdict(self) -> Verdict:
         """Degree of confirmation that it needs."""
         if self.refusal is not None or self.errors:
@@ -109,7 +123,12 @@ class Plan(Story):
 
 
 async def plan(
-    request: Request, snapshot: Snapshot, lookup: Lookup, *, around: Surroundings | None = None
+    request: Request,
+    snapshot: Snapshot,
+    lookup: Lookup,
+    *,
+    around: Surroundings | None = None,
+    engine_of: EngineOf | None = None,
 ) -> Plan | tuple[FlagError, ...]:
     """The plan of a request, look-ups made; changes nothing. Errors are what the CLI would refuse before sending.
     Raises ``backends.errors`` where the engine cannot be asked."""
@@ -125,6 +144,7 @@ async def plan(
     instead = verb_of(request).steps
     if instead is not None:
         compiled = replace(compiled, steps=instead(request, snapshot))
+    compiled = await predicted(compiled, Inspector(snapshot, lookup, engine_of))
     return preview(request, snapshot, compiled, around=around)
 
 
@@ -147,6 +167,8 @@ def preview(
     undo = verb.undo(request, compiled, snapshot) if compiled is not None and compiled.writes else Undo()
     if undo.request is not None and story.quorum is not None and not story.quorum.after.held:
         undo = Undo(note="none: without quorum nothing can be changed")
+    effects = compiled.effects if compiled is not None else ()
+    undo = _limited(undo, effects)
     if undo.request is not None and request.node:
         undo = replace(undo, request=replace(undo.request, node=request.node))
     back = redacted_line(undo.request) if undo.request is not None else ""
@@ -156,7 +178,8 @@ def preview(
         facts.append(("together", "if one is refused, the others are still done"))
     if back or undo.note:
         facts.append(("undo", "; ".join(filter(None, (back, undo.note)))))
-    told = replace(story, facts=tuple(facts))
+    know = (*summary.warnings(effects, moves=story.drain is None), *story.know)
+    told = replace(story, facts=tuple(facts), know=know)
     return Plan(
         *(getattr(told, part.name) for part in fields(told)),
         request=request,
@@ -166,6 +189,19 @@ def preview(
         compiled=compiled,
         undo=undo,
     )
+
+
+def _limited(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
+    """An undo that promises nothing back which the prediction says is gone."""
+    if undo.request is None:
+        return undo
+    if any((e.action, e.kind, e.certain) == (Action.REMOVE, "container", True) for e in effects):
+        return Undo(note="none: the container is removed")
+    if summary.lost_volumes(effects):
+        return replace(
+            undo, note="; ".join(filter(None, (undo.note, "the data in anonymous volumes does not come back")))
+        )
+    return undo
 
 
 async def compile_request(

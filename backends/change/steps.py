@@ -13,6 +13,7 @@ from urllib.parse import quote, urlencode
 from backends.api import Json
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.surroundings import Surroundings
+from backends.change.predict.effects import PredictedEffect
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, as_object, nested
 from backends.errors import ApiError, BadAnswer
@@ -58,6 +59,8 @@ class ApiCall:
     """Seconds that the engine may take for it, where that is more than usual."""
     id_file: str = ""
     """A new file on this machine that gets the ID of what it creates (``--cidfile``)."""
+    effects: tuple[PredictedEffect, ...] = field(default=(), compare=False)
+    """What a write is predicted to do."""
 
     @property
     def is_pull(self) -> bool:
@@ -70,8 +73,9 @@ class ApiCall:
         return self.method == "GET"
 
     def as_json(self) -> dict[str, Json]:
-        """``{"method", "path", "body"}``, without secrets and the content of a config."""
-        return {"method": self.method, "path": self.path, "body": redacted_body(self.body)}
+        """``{"method", "path", "body"}``, with ``effects`` for a write; without secrets and a config's content."""
+        call: dict[str, Json] = {"method": self.method, "path": self.path, "body": redacted_body(self.body)}
+        return call if self.reads else call | {"effects": [effect.as_json() for effect in self.effects]}
 
 
 class WriteResult(StrEnum):
@@ -132,6 +136,11 @@ class Compiled:
     def writes(self) -> tuple[ApiCall, ...]:
         """The steps that change something."""
         return tuple(step for step in self.steps if not step.reads)
+
+    @property
+    def effects(self) -> tuple[PredictedEffect, ...]:
+        """The prediction: the effects of all writes."""
+        return tuple(effect for step in self.steps for effect in step.effects)
 
     def with_ids(self, made: Mapping[str, str]) -> Compiled:
         """The same with the IDs of objects made meanwhile in place of ``awaited_id``."""

@@ -1,24 +1,13 @@
-"""Stories: title, sentences, danger and way back, as each verb tells them for its plan."""
+"""Stories: title, text and undo, as each verb tells them for its plan."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from enum import IntEnum, StrEnum
+from enum import StrEnum
 
 from backends.change.node.drain import Drain
 from backends.change.node.quorum import QuorumChange
 from backends.change.request import Request, Several
-
-
-class Danger(IntEnum):
-    """Danger of a change; the worst counts."""
-
-    NONE = 0
-    """Only adds, or changes what no task notices."""
-    STOPS = 1
-    """Stops or restarts tasks."""
-    LOSES = 2
-    """May lose data, or the quorum."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +87,6 @@ class Story:
     """Verb and name: ``Drain worker-1``."""
     main: tuple[str, ...]
     """Sentences on what happens, the most important first, without the values that change."""
-    danger: Danger
     refusal: PlanRefusal | None = None
     quorum: QuorumChange | None = None
     drain: Drain | None = None

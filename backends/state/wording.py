@@ -57,6 +57,18 @@ def image_change(old: str, new: str) -> str:
     return f"{before} → {after}"
 
 
+def differing(old: str, new: str, width: int) -> tuple[str, str]:
+    """Two texts in at most ``width`` characters each, cut so that their first difference shows."""
+    if max(len(old), len(new)) <= width:
+        return old, new
+    common = next((i for i, (a, b) in enumerate(zip(old, new, strict=False)) if a != b), min(len(old), len(new)))
+    start = max(0, min(common - width // 3, max(len(old), len(new)) - width + 1))
+    old, new = (f"…{text[start:]}" if start else text for text in (old, new))
+    return (old if len(old) <= width else f"{old[: width - 1]}…"), (
+        new if len(new) <= width else f"{new[: width - 1]}…"
+    )
+
+
 def exit_text(code: int) -> str:
     """Returns the exit code with its meaning, if any: ``exit 126, command cannot be executed``."""
     meaning = EXIT_MEANINGS.get(code)

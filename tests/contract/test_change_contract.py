@@ -15,12 +15,12 @@ from backends.api import Interest
 from backends.change.cli.surroundings import Surroundings
 from backends.change.line import parse_line
 from backends.change.plan import Plan, plan
+from backends.change.predict.effects import Danger
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.run.watch import watch_all, watches
 from backends.change.service.convergence import Convergence, Progress, Watch
-from backends.change.story import Danger
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine

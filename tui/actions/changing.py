@@ -63,7 +63,6 @@ class LinePreview(Struct, frozen=True):
 
 #: Kinds that must have been listed before what a line does can be told, by its noun.
 _ABOUT: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
-_ASKS = ("", " Asks first.", " Shows its plan first.", " Is refused until its name is typed.")
 
 
 def meaning(line: str, snapshot: Snapshot) -> LinePreview:
@@ -84,7 +83,7 @@ def meaning(line: str, snapshot: Snapshot) -> LinePreview:
     about = _ABOUT.get(found.command.split()[1])
     if not found.lines or (about is not None and about not in snapshot.listed):
         return LinePreview("The engine is asked first what it does.")
-    return LinePreview(f"{found.sentence}{_ASKS[found.verdict]}")
+    return LinePreview(found.sentence + " Is refused until its name is typed." * found.fatal)
 
 
 def said(error: FlagError | Diagnostic) -> str:

@@ -10,9 +10,11 @@ from backends.change.diagnostic import Severity, said
 from backends.change.node.drain import Drain, Moved
 from backends.change.node.quorum import QuorumChange, Votes
 from backends.change.plan import Plan
+from backends.change.predict.effects import PredictedEffect
+from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.steps import ApiCall
 from backends.change.story import ChangedValue, Effect, Fate, ServiceFate
-from backends.state.wording import image_change, listing, plural
+from backends.state.wording import differing, image_change, listing, plural
 from tui.details.sheet import grid, hung
 from tui.look.symbols import sym
 from tui.text.fit import cut_line, line_width, wrap
@@ -35,6 +37,7 @@ def plan_rows(plan: Plan, cells: int) -> list[Line]:
         *_known(plan.warned, cells),
         *_notes(plan, cells),
         *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
+        *_volumes(lost_volumes(plan.effects), cells),
         *_changes(plan.values, cells),
         *_services(plan.services, cells),
         *(_moves(plan.drain, cells) if plan.drain is not None else ()),
@@ -104,19 +107,30 @@ def _changes(found: Sequence[ChangedValue], cells: int) -> list[Line]:
     rows: list[tuple[str | Line, ...]] = []
     for value in found[:MOST]:
         effect = (_EFFECTS.get(value.effect, ("restarts", "warn")),)
-        rows.append((value.what, f"{value.before or 'none'} → {value.after or 'none'}", effect))
+        rows.append((value.what, _from_to(value, cells), effect))
     out = section("Changes", plural(len(found), "value"), cells)
     out += grid(("VALUE", "FROM → TO", "TASKS"), rows, cells, "lll", "rmr")
     return [*out, *_more(len(found))]
 
 
+def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
+    """Each anonymous volume that goes."""
+    if not volumes:
+        return []
+    rows: list[tuple[str | Line, ...]] = [
+        (volume.name[:12] or "name unknown", mounted_at(volume), ((when_deleted(volume), "err"),))
+        for volume in volumes[:MOST]
+    ]
+    out = section("Anonymous volumes", plural(len(volumes), "volume"), cells)
+    return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr"), *_more(len(volumes))]
+
+
 def _from_to(value: ChangedValue, cells: int) -> Line:
-    """Both values, each cut by itself where they are long."""
+    """Both values; long ones are cut down to the part that differs."""
     if value.what == "image" and value.before and value.after:
         return ((image_change(value.before, value.after), ""),)
-    most = max(8, cells // 4 - 2)
-    before, after = (cut_line(((text or "none", ""),), most, "m") for text in (value.before, value.after))
-    return (*before, (" → ", ""), *after)
+    before, after = differing(value.before or "none", value.after or "none", max(8, cells // 4 - 2))
+    return ((f"{before} → {after}", ""),)
 
 
 #: Mark and tone of what happens to a service.

@@ -6,7 +6,7 @@ import json
 import shlex
 import sys
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from backends import folders
@@ -17,12 +17,12 @@ from backends.change.cli.surroundings import MAX_INPUT_BYTES, Surroundings
 from backends.change.cli.usage import asked_for, usage_lines
 from backends.change.diagnostic import Severity, said
 from backends.change.line import parse_words
-from backends.change.plan import Plan, compile_request
+from backends.change.plan import Plan
+from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.request import Request
 from backends.change.run.bound import named
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Journal
-from backends.change.steps import ApiCall, Compiled
 from backends.change.verbs import verb_of
 from backends.errors import TimedOut
 from backends.model import Kind
@@ -40,29 +40,16 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
     """Runs ``plan``; the exit code. Raises ``UsageError`` and ``BackendError``."""
     if print_usage(given):
         return 0
-    if given.json:
-        await _connected(connection, given.timeout)
-        around = _surroundings(connection)
-        request = _parse(given, around)
-        if request is None:
-            return WRONG
-        # Requests that replace the CLI's own calls are known from the lists.
-        verb = verb_of(request)
-        if verb.steps is None and verb.node is None and not request.node:
-            compiled = await compile_request(request, connection.cluster.engine, around)
-            if not isinstance(compiled, Compiled):
-                return _wrong(compiled, given.words)
-            for warning in compiled.warnings:
-                plain.say(warning)
-            _write_requests(compiled.steps)
-            return 0
     prepared = await prepare(connection, given, Journal(None))
     if prepared is None:
         return WRONG
+    plan = prepared[1].plan
     if given.json:
-        _write_requests(prepared[1].plan.steps)
+        for warning in plan.warnings:
+            plain.say(warning)
+        plain.write(json.dumps(plan.requests, indent=2) + "\n")
     else:
-        _show(prepared[1].plan)
+        _show(plan)
     return 0
 
 
@@ -139,10 +126,6 @@ async def _connected(connection: ConnectedCluster, limit: float) -> None:
             await watch.change(0.05)
 
 
-def _write_requests(steps: Iterable[ApiCall]) -> None:
-    plain.write(json.dumps([step.as_json() for step in steps], indent=2) + "\n")
-
-
 def _wrong(errors: Sequence[FlagError], words: Sequence[str]) -> int:
     line = shlex.join(words)
     for error in place_in_words(errors, words):
@@ -173,6 +156,8 @@ def plan_rows(plan: Plan) -> list[str]:
     rows += [f"  error      {said(finding)}" for finding in plan.errors]
     rows += [f"  know       {text}" for text in plan.warned]
     rows += [f"  note       {said(found)}" for found in plan.findings if found.severity is Severity.NOTE]
+    for volume in lost_volumes(plan.effects):
+        rows.append(f"  volume     {volume.name or 'name unknown'}  ({mounted_at(volume)}; {when_deleted(volume)})")
     rows += [f"  changes    {value.sentence.rstrip('.')}  ({value.effect.value})" for value in plan.values]
     for service in plan.services:
         rows.append(f"  {service.fate:<10} {service.name}  ({service.tasks})")

@@ -16,12 +16,15 @@ from backends.change.container.requests import (
     ContainerUpdate,
 )
 from backends.change.image.plan import on_node
-from backends.change.names import find_container
+from backends.change.names import find_container, find_service
+from backends.change.predict.effects import Action
+from backends.change.predict.summary import lost_volumes
+from backends.change.predict.tasks import will_restart
 from backends.change.pruning import matcher
 from backends.change.request import ManyNamed
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled
-from backends.change.story import Danger, Story, Undo
+from backends.change.story import Story, Undo
 from backends.model import RUNNING, Container, Snapshot
 from backends.state.wording import listing, plural, short_image
 
@@ -40,16 +43,18 @@ def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
     return f"{verb} {listing(names)}{on_node(snapshot)}"
 
 
-def _replaced(found: Sequence[Container], does: str) -> Iterator[str]:
+def _replaced(found: Sequence[Container], does: str, snapshot: Snapshot) -> Iterator[str]:
     """Says of tasks that the swarm starts others in their place."""
     for service in sorted({one.service_name for one in found if one.service_name}):
         names = [one.name for one in found if one.service_name == service]
         verb = "is a task" if len(names) == 1 else "are tasks"
-        yield f"{listing(names)} {verb} of {service}: {does}."
+        known = find_service(snapshot, service)
+        final = does == REPLACED and known is not None and not will_restart(known)
+        yield f"{listing(names)} {verb} of {service}: {'its restart policy starts no other' if final else does}."
 
 
 def acts(
-    verb: str, does: str, danger: Danger, of_tasks: str = "", runs: bool | None = None
+    verb: str, does: str, of_tasks: str = "", runs: bool | None = None
 ) -> Callable[[ManyNamed, Snapshot, Compiled | None], Story]:
     """Makes the plan of a command that does the same to each container. ``runs`` is the state that it needs; the others
     are left as they are."""
@@ -57,7 +62,10 @@ def acts(
     def plan(request: ManyNamed, snapshot: Snapshot, compiled: Compiled | None) -> Story:
         found = containers(request.names, snapshot)
         others = [one for one in found if not one.service_id]
-        lines = [*_replaced(found, of_tasks)] if of_tasks else []
+        lines = [*_replaced(found, of_tasks, snapshot)] if of_tasks else []
+        if compiled is not None:  # those that are removed have a warning of their own
+            gone = {e.id for e in compiled.effects if e.action is Action.REMOVE and e.certain}
+            others = [container for container in others if container.id not in gone]
         if not of_tasks or others or not found:
             lines.append(f"{listing([one.name for one in others] if of_tasks and others else request.names)} {does}.")
         idle = [one.name for one in found if runs is not None and (one.state in RUNNING) != runs]
@@ -68,7 +76,6 @@ def acts(
         return Story(
             title(verb, request.names, snapshot),
             tuple(lines),
-            danger if len(idle) < len(found) or not found else Danger.NONE,
         )
 
     return plan
@@ -87,27 +94,30 @@ def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) 
     signal = _signal(request)
     if _ends(request):
         does = "is ended at once, without time to finish its work"
-        return acts("Kill", does, Danger.STOPS, REPLACED)(request, snapshot, compiled)
+        return acts("Kill", does, REPLACED)(request, snapshot, compiled)
     does = f"gets {signal}, and does with it what its program wants"
-    return acts(f"Send {signal} to", does, Danger.STOPS)(request, snapshot, compiled)
+    return acts(f"Send {signal} to", does)(request, snapshot, compiled)
 
 
 def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     """``docker rm``."""
     found = containers(request.names, snapshot)
     running = [one.name for one in found if one.state in RUNNING]
-    lines = [*_replaced(found, REPLACED)]
+    lines = [*_replaced(found, REPLACED, snapshot)]
     if running:
         lines.insert(0, f"{listing(running)} {'is' if len(running) == 1 else 'are'} killed first.")
-    lines.append("What was written inside is lost, but for volumes and mounted folders.")
-    names = sorted({mount.name for one in found for mount in one.mounts if mount.type == "volume" and mount.name})
-    stays = [f"volume {listing(names)}"] if names and not request.options.flag("volumes") else []
+    deleted = {volume.name for volume in lost_volumes(compiled.effects if compiled is not None else ())}
+    unchecked = compiled is None and request.options.flag("volumes")
+    kept = "named volumes" if deleted or unchecked else "volumes"
+    lines.append(f"What was written inside is lost, but for {kept} and mounted folders.")
+    names = sorted({m.name for one in found for m in one.mounts if m.type == "volume" and m.name} - deleted)
+    stays = [f"volume {listing(names)}"] if names and not unchecked else []
     if not snapshot.in_swarm and (
         networks := sorted({a.network for one in found if one.project for a in one.networks})
     ):
         stays.append(f"network {listing(networks)}")
     facts = (("stays", ", ".join(stays)),) if stays else ()
-    return Story(title("Remove container", request.names, snapshot), tuple(lines), Danger.LOSES, facts=facts)
+    return Story(title("Remove container", request.names, snapshot), tuple(lines), facts=facts)
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | None) -> Story:
@@ -116,7 +126,7 @@ def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | No
     lines = (f"{request.name} is called {request.new_name} from now on, on its networks too; nothing restarts.",)
     service = found.service_name if found is not None else ""
     know = (f"It is a task of {service}: the next one has a name of the swarm again.",) if service else ()
-    return Story(f"Rename {request.name} to {request.new_name}", lines, Danger.NONE, know=know)
+    return Story(f"Rename {request.name} to {request.new_name}", lines, know=know)
 
 
 def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | None) -> Story:
@@ -130,9 +140,9 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
         for before, after in ((_held(target.before, name) or "none", request.options.text(name)),)
         if before != after
     ]
-    know = [*_replaced(containers(names, snapshot), "the next one has the limits of the service again")]
+    know = [*_replaced(containers(names, snapshot), "the next one has the limits of the service again", snapshot)]
     lines.append(f"{listing(names)} {'has' if len(names) == 1 else 'have'} them at once; nothing restarts.")
-    return Story(title("Update limits of", names, snapshot), tuple(lines), Danger.NONE, know=tuple(know))
+    return Story(title("Update limits of", names, snapshot), tuple(lines), know=tuple(know))
 
 
 def _held(before: object, name: str) -> str:
@@ -195,6 +205,5 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
     return Story(
         f"Remove {plural(len(found), 'stopped container')}{on_node(snapshot)}",
         tuple(lines) or ("Nothing to remove: no container is stopped.",),
-        Danger.LOSES if found else Danger.NONE,
         know=know if of_tasks else (),
     )

@@ -7,7 +7,7 @@ from backends.change.container.plan import title
 from backends.change.container.requests import ContainerRemove
 from backends.change.container.run_requests import ContainerCreate, ContainerRun
 from backends.change.steps import Compiled
-from backends.change.story import Danger, Story, Undo
+from backends.change.story import Story, Undo
 from backends.model import Snapshot
 from backends.state.wording import listing
 
@@ -38,7 +38,7 @@ def _story(
         lines = [*lines, f"Writes its ID to {path} on this machine."]
     ports = request.options.values("publish")
     facts = (("publishes", listing(ports)),) if ports else ()
-    return Story(title(verb, request.subjects, snapshot), (*first, *lines), Danger.NONE, facts=facts)
+    return Story(title(verb, request.subjects, snapshot), (*first, *lines), facts=facts)
 
 
 def undo(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:

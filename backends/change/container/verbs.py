@@ -26,7 +26,7 @@ from backends.change.names import find_container, node_of
 from backends.change.pruning import check_filters, complete, each, prunes
 from backends.change.request import Request
 from backends.change.steps import Compiled, Lookup
-from backends.change.story import ANEW, Danger, Undo
+from backends.change.story import ANEW, Undo
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
 
@@ -66,7 +66,7 @@ VERBS = (
         ContainerStart,
         "container start",
         compile.acts("start"),
-        plan.acts("Start", "starts again, with the data it has", Danger.NONE, runs=False),
+        plan.acts("Start", "starts again, with the data it has", runs=False),
         _NAMES,
         suits=_in("created", "exited", "dead"),
         check=check.states(_PAUSED, "docker unpause lets it go on"),
@@ -78,7 +78,7 @@ VERBS = (
         ContainerStop,
         "container stop",
         compile.stop,
-        plan.acts("Stop", "stays stopped until you start it", Danger.STOPS, plan.REPLACED, runs=True),
+        plan.acts("Stop", "stays stopped until you start it", plan.REPLACED, runs=True),
         _NAMES,
         suits=_in("running", "restarting", "paused"),
         check=check.states(),
@@ -90,7 +90,7 @@ VERBS = (
         ContainerRestart,
         "container restart",
         compile.restart,
-        plan.acts("Restart", "stops and starts again, with the data it has", Danger.STOPS, plan.REPLACED),
+        plan.acts("Restart", "stops and starts again, with the data it has", plan.REPLACED),
         _NAMES,
         check=check.states(),
         undo=lambda *_: Undo(note="nothing to undo: it runs as before"),
@@ -113,7 +113,7 @@ VERBS = (
         ContainerPause,
         "container pause",
         compile.acts("pause"),
-        plan.acts("Pause", "stands still: its processes do nothing, connections wait", Danger.STOPS),
+        plan.acts("Pause", "stands still: its processes do nothing, connections wait"),
         _NAMES,
         suits=_in("running"),
         check=check.states(_PAUSED | _STOPPED, "only a running container can be paused"),
@@ -125,7 +125,7 @@ VERBS = (
         ContainerUnpause,
         "container unpause",
         compile.acts("unpause"),
-        plan.acts("Unpause", "goes on where it was paused", Danger.NONE),
+        plan.acts("Unpause", "goes on where it was paused"),
         _NAMES,
         suits=_in("paused"),
         check=check.states(_STOPPED | {"running"}, "only a paused one can go on"),
@@ -137,7 +137,7 @@ VERBS = (
         ContainerWait,
         "container wait",
         compile.wait,
-        plan.acts("Wait for", "is waited for until it stops; nothing is done to it", Danger.NONE),
+        plan.acts("Wait for", "is waited for until it stops; nothing is done to it"),
         _NAMES,
         suits=_in("running", "paused", "restarting"),
         check=check.states(),

@@ -17,7 +17,7 @@ from backends.change.names import check_data_name, find, not_found
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
-from backends.change.story import Danger, Story, Undo
+from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
 from backends.state.relations import relations
@@ -133,7 +133,7 @@ def _check_name(request: DataCreate, snapshot: Snapshot, context: CheckContext) 
 
 
 def _plan_create(request: DataCreate, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    return Story(f"Create {request.noun} {request.name}", (), Danger.NONE)
+    return Story(f"Create {request.noun} {request.name}", ())
 
 
 def _check_there(request: DataRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -157,7 +157,7 @@ def _plan_remove(request: DataRemove, snapshot: Snapshot, compiled: Compiled | N
             users = [service.name for service in relations(snapshot).users(thing.key).services]
             lines.append(f"{thing.name} is used by {listing(users)}." if users else f"No service uses {thing.name}.")
     lines.append("Its content is lost, and no service can be rolled back to it.")
-    return Story(f"Remove {request.noun} {listing(request.names)}", tuple(lines), Danger.LOSES)
+    return Story(f"Remove {request.noun} {listing(request.names)}", tuple(lines))
 
 
 def _verbs(create: type[DataCreate], remove: type[DataRemove], file: str, since: str) -> tuple[Verb[Any], ...]:

@@ -19,7 +19,7 @@ from backends.change.image.removal import (
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
 from backends.change.steps import Compiled
-from backends.change.story import Danger, Story, Undo
+from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext
 from backends.model import Image, Kind, Snapshot
 from backends.state.wording import listing, plural, size
@@ -36,7 +36,7 @@ def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> S
     line = f"{request.node or snapshot.node_name(snapshot.node_id) or 'The engine'} asks {registry_of(name)} for it."
     if known:
         line = "It is there. If the tag stands for another image by now, that one takes its name; running ones go on."
-    return Story(f"Pull {name}{on_node(snapshot)}", (line,), Danger.NONE)
+    return Story(f"Pull {name}{on_node(snapshot)}", (line,))
 
 
 def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -52,7 +52,7 @@ def tag(request: ImageTag, snapshot: Snapshot, compiled: Compiled | None) -> Sto
     if before is not None and source is not None and before.image_id != source.image_id:
         rest = [one for one in before.tags if one != target]
         lines.append(f"Another image loses that name, and {f'stays as {listing(rest)}' if rest else 'has none then'}.")
-    return Story(f"Tag {request.source} as {target}{on_node(snapshot)}", tuple(lines), Danger.NONE)
+    return Story(f"Tag {request.source} as {target}{on_node(snapshot)}", tuple(lines))
 
 
 def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -113,10 +113,7 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
         lines.append(f"Also removes {plural(intermediate, 'untagged parent image')}.")
     if listed:
         lines.append(_freed(listed, snapshot))
-    danger = Danger.STOPS if listed or removal.kept else Danger.NONE
-    if NO_SUCH_IMAGE in removal.refused.values() or not all(can_be_pulled(image, snapshot) for image in listed):
-        danger = Danger.LOSES
-    return Story(title, tuple(dict.fromkeys(lines)), danger)
+    return Story(title, tuple(dict.fromkeys(lines)))
 
 
 def _no_registry(image: Image) -> str:
@@ -167,9 +164,9 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
     blind = gone and snapshot.in_swarm and Kind.SERVICE not in snapshot.listed
     know = ("Services cannot be read here, so an image that a rollback needs may be among them.",) if blind else ()
     title = f"Remove {plural(len(gone), 'unused image')}{on_node(snapshot)}"
-    return Story(title, tuple(lines), Danger.LOSES if gone else Danger.NONE, know=know)
+    return Story(title, tuple(lines), know=know)
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     lines = ("What no build uses goes; :df shows how much that is. The next build is slow.",)
-    return Story(f"Remove unused build cache{on_node(snapshot)}", lines, Danger.STOPS)
+    return Story(f"Remove unused build cache{on_node(snapshot)}", lines)

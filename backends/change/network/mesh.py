@@ -8,7 +8,7 @@ from backends.change.network.requests import NetworkCreate, NetworkRemove
 from backends.change.request import Request
 from backends.change.service.requests import ServiceUpdate
 from backends.change.spec import mapping
-from backends.change.story import Danger, Story, Together
+from backends.change.story import Story, Together
 from backends.model import Network, Service, Snapshot
 from backends.state.wording import listing, plural
 
@@ -53,7 +53,6 @@ def renewed_mesh(request: Request, snapshot: Snapshot) -> Request:
     story = Story(
         f"Replace {old.name}{pausing}",
         (*main, "If a step fails, the old network and all ports are put back."),
-        Danger.STOPS,
         know=tuple(know),
     )
     return Together(

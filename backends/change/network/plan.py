@@ -22,7 +22,7 @@ from backends.change.network.subnets import free, pools, taken
 from backends.change.network.users import GATEWAY, seen_from
 from backends.change.pruning import matcher
 from backends.change.steps import Compiled, awaited_id
-from backends.change.story import ANEW, Danger, Story, Undo
+from backends.change.story import ANEW, Story, Undo
 from backends.model import Network, Snapshot
 from backends.state.drivers import DRIVERS
 from backends.state.relations import Users, relations
@@ -32,7 +32,7 @@ from backends.state.wording import listing, plural
 def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
     if request.options.flag("config-only"):
         sentence = "Describes a network of its node, from which one of the swarm can be made."
-        return Story(f"Create configuration {request.name}", (sentence,), Danger.NONE)
+        return Story(f"Create configuration {request.name}", (sentence,))
     driver = request.options.text("driver", "bridge")
     lines = [f"{driver}: {DRIVERS[driver]}."] if driver in DRIVERS else []
     given = request.options.values("subnet")
@@ -47,7 +47,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
         lines.append("Its containers cannot reach the outside.")
     if any(text.partition("=")[0] == "encrypted" for text in request.options.values("opt")):
         lines.append("Traffic between nodes is encrypted, which costs speed.")
-    return Story(f"Create {driver} network {request.name}", tuple(lines), Danger.NONE)
+    return Story(f"Create {driver} network {request.name}", tuple(lines))
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
@@ -86,7 +86,7 @@ def connect(request: NetworkConnect, snapshot: Snapshot, compiled: Compiled | No
     aliases = request.options.values("alias")
     if aliases:
         lines.append(f"Its aliases there: {listing(aliases)}.")
-    return Story(f"Connect {name} to {to}", tuple(lines), Danger.NONE)
+    return Story(f"Connect {name} to {to}", tuple(lines))
 
 
 def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
@@ -94,7 +94,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
     to = network.name if network is not None else request.network
     if network is None or container is None:
         line = f"{request.container} leaves {to}; open connections break."
-        return Story(f"Disconnect {request.container} from {to}", (line,), Danger.STOPS)
+        return Story(f"Disconnect {request.container} from {to}", (line,))
     attached = relations(snapshot).attachment(container, network)
     address = attached.ipv4.partition("/")[0] if attached is not None else ""
     names = (
@@ -111,7 +111,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
     if container.service_name:
         know = (f"It is a task of {container.service_name}: only this one is taken off, the next is on {to} again.",)
     facts = tuple(f for f in detached(container, network, snapshot) if f[0] != "undo")
-    return Story(f"Disconnect {container.name} from {to}", tuple(lines), Danger.STOPS, know=know, facts=facts)
+    return Story(f"Disconnect {container.name} from {to}", tuple(lines), know=know, facts=facts)
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
@@ -120,7 +120,7 @@ def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None
     names = [n.name if n is not None else name for n, name in zip(found, request.names, strict=True)]
     nodes = {snapshot.node_name(n.node_id) if n is not None and n.node_id else "" for n in found}
     where = f" on {nodes.pop()}" if len(nodes) == 1 and len(snapshot.nodes) > 1 and nodes != {""} else ""
-    return Story(f"Remove network {listing(names)}{where}", _removed(request.names, snapshot), Danger.LOSES)
+    return Story(f"Remove network {listing(names)}{where}", _removed(request.names, snapshot))
 
 
 def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
@@ -178,7 +178,7 @@ def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None =
                 f"Keeps {network.name} ({network.driver}), {held.why.rstrip('.') if held else 'kept by the filter'}."
             )
     title = f"Remove {plural(len(gone), 'unused network')}"
-    return Story(title, tuple(lines), Danger.STOPS if gone else Danger.NONE)
+    return Story(title, tuple(lines))
 
 
 def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:

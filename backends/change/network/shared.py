@@ -13,7 +13,7 @@ from backends.change.line import render
 from backends.change.network.driver_options import PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet
-from backends.change.story import Danger, Story, Together
+from backends.change.story import Story, Together
 from backends.routes import NodeRoutes
 from backends.state.wording import listing, plural
 
@@ -111,7 +111,6 @@ def shared_network(
             f"Of these, each called {source}, {name} is made for the whole swarm.",
             "If a step fails, those before it are undone.",
         ),
-        Danger.NONE,
         know=tuple(know),
         facts=(
             ("use it", f"docker service create --network {name} …; there is no port to publish"),

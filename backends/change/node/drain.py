@@ -8,7 +8,7 @@ from operator import attrgetter
 
 import msgspec
 
-from backends.model import Kind, Mode, Node, Service, Snapshot, Task
+from backends.model import Kind, Mode, MountSpec, Node, Service, Snapshot, Task
 from backends.state.placement import placement, reserved
 from backends.state.relations import Relations, relations
 from backends.state.wording import duration, listing, plural
@@ -211,10 +211,8 @@ def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
 def _moved(
     service: Service, tasks: Sequence[Task], ids: set[str], index: Relations, without: Snapshot, load: dict[str, int]
 ) -> Moved:
-    volumes = tuple(
-        m.source or m.target for m in service.mounts if m.type == "volume" and not _follows(m.source, index.snapshot)
-    )
-    binds = tuple(m.source for m in service.mounts if m.type == "bind" and not m.read_only)
+    data = local_data(service, index.snapshot)
+    volumes, binds = (tuple(m.source or m.target for m in data if m.type == kind) for kind in ("volume", "bind"))
     ports = tuple(f"{p.published}/{p.protocol}" for p in service.ports if p.mode == "host" and p.published)
     if service.mode in (Mode.GLOBAL, Mode.GLOBAL_JOB):
         stays = "global: one task on each node, it only stops here"
@@ -228,6 +226,16 @@ def _moved(
     waits = "" if to else where.summary
     pause = "" if rest else _pause(start, bool(to))
     return Moved(service, tuple(tasks), to, "", waits, pause, rest, start, volumes, binds, ports, where.unknown)
+
+
+def local_data(service: Service, snapshot: Snapshot) -> tuple[MountSpec, ...]:
+    """The mounts whose data stays on the node when a task moves."""
+    return tuple(
+        mount
+        for mount in service.mounts
+        if (mount.type == "bind" and not mount.read_only)
+        or (mount.type == "volume" and mount.driver in ("", "local") and not _follows(mount.source, snapshot))
+    )
 
 
 def _follows(name: str, snapshot: Snapshot) -> bool:

@@ -13,9 +13,10 @@ from backends.change.names import find_node
 from backends.change.node.drain import drain
 from backends.change.node.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
+from backends.change.predict.summary import task_counts, task_summary
 from backends.change.spec import as_object
 from backends.change.steps import Compiled
-from backends.change.story import Danger, PlanRefusal, Story, Undo
+from backends.change.story import PlanRefusal, Story, Undo
 from backends.model import Node, Snapshot
 from backends.state.wording import listing
 
@@ -25,17 +26,22 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
     options, nodes = request.options, _nodes((request.name,), snapshot)
     name = nodes[0].name if nodes else request.name
     role, availability = options.text("role"), options.text("availability")
-    story = Story(f"Update {name}", (), Danger.NONE)
+    story = Story(f"Update {name}", ())
     if role and nodes and is_manager(nodes[0]) is not (role == "manager"):
         story = demote((request.name,), snapshot) if role == "worker" else promote((request.name,), snapshot)
     if availability:
         story = _joined(story, _available(availability, name, nodes, snapshot))
+        if availability == "active" and compiled is not None and (counts := task_counts(compiled.effects)):
+            story = replace(story, main=(*story.main, f"{task_summary(counts)}."))
     added, removed = options.values("label-add"), options.values("label-rm")
     if added or removed:
         lines = [f"Sets label {text}." for text in added] + [f"Removes label {text}." for text in removed]
-        lines.append("Tasks whose constraints no longer match move to other nodes.")
-        danger = Danger.STOPS if removed else Danger.NONE
-        story = _joined(story, Story(f"Label {name}", tuple(lines), danger))
+        summary = task_summary(task_counts(compiled.effects)) if compiled is not None else ""
+        if compiled is None:
+            lines.append("Tasks whose constraints no longer match move to other nodes.")
+        elif not availability:
+            lines.append(f"Because of their constraints, {summary}." if summary else "No task is affected.")
+        story = _joined(story, Story(f"Label {name}", tuple(lines)))
     return story
 
 
@@ -47,7 +53,6 @@ def _joined(one: Story, other: Story) -> Story:
         one,
         title=f"Update {one.title.partition(' ')[2]}",
         main=(*one.main, *other.main),
-        danger=max(one.danger, other.danger),
         know=(*one.know, *other.know),
         facts=(*one.facts, *other.facts),
         drain=one.drain or other.drain,
@@ -57,20 +62,16 @@ def _joined(one: Story, other: Story) -> Story:
 def _available(wanted: str, name: str, nodes: Sequence[Node], snapshot: Snapshot) -> Story:
     if wanted == "pause":
         sentence = f"Places no new tasks on {name}; running tasks stay."
-        return Story(f"Pause {name}", (sentence,), Danger.NONE)
+        return Story(f"Pause {name}", (sentence,))
     if wanted != "drain":
         sentence = f"Allows new tasks on {name} again; running ones do not move there."
-        return Story(f"Activate {name}", (sentence,), Danger.NONE)
+        return Story(f"Activate {name}", (sentence,))
     effects = drain(nodes, snapshot)
     kind = "a manager" if any(is_manager(node) for node in nodes) else "a worker"
     quorum = f"unchanged: {name} stays {kind}; {votes(snapshot)}"
-    moving = any(not moved.stays for moved in effects.moved)
-    lost = effects.data or any(moved.stranded for moved in effects.moved)
-    danger = Danger.LOSES if lost else Danger.STOPS if moving or effects.moved else Danger.NONE
     return Story(
         f"Drain {name}",
         (effects.sentence,),
-        danger,
         drain=effects,
         know=tuple(effects.know()),
         facts=(("quorum", quorum), *effects.facts()),
@@ -82,7 +83,7 @@ def promote(names: Sequence[str], snapshot: Snapshot) -> Story:
     nodes = [node for node in _nodes(names, snapshot) if not is_manager(node)]
     change = promoting(nodes, snapshot)
     makes = f"Makes {_named(names, snapshot)} {'a manager' if len(names) == 1 else 'managers'}."
-    return _roles(f"Promote {_named(names, snapshot)}", makes, change, (), Danger.STOPS)
+    return _roles(f"Promote {_named(names, snapshot)}", makes, change, ())
 
 
 def demote(names: Sequence[str], snapshot: Snapshot) -> Story:
@@ -90,7 +91,7 @@ def demote(names: Sequence[str], snapshot: Snapshot) -> Story:
     nodes = [node for node in _nodes(names, snapshot) if is_manager(node)]
     change = demoting(nodes, snapshot)
     makes = f"Makes {_named(names, snapshot)} {'a worker' if len(names) == 1 else 'workers'}."
-    return _roles(f"Demote {_named(names, snapshot)}", makes, change, _left(nodes, change, snapshot), Danger.LOSES)
+    return _roles(f"Demote {_named(names, snapshot)}", makes, change, _left(nodes, change, snapshot))
 
 
 def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
@@ -106,12 +107,10 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
         lines.append(effects.sentence)
     if change is not None:
         lines.append(change.sentence)
-    forced = request.options.flag("force") or effects.data or bool(managers)
     refusal = fatal(change) if change is not None else None
     return Story(
         f"Remove {names}",
         tuple(lines),
-        Danger.LOSES if forced else Danger.STOPS,
         refusal=refusal,
         quorum=change,
         drain=effects if effects.moved else None,
@@ -133,16 +132,11 @@ def led(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
     return ["It is the leader: another manager is elected."] if elected else []
 
 
-def _roles(title: str, makes: str, change: QuorumChange, know: Sequence[str], least: Danger) -> Story:
-    """The majority that is needed moves with every role, so that it is never done unasked."""
-    danger = least
-    if change.after.managers and change.after.spare <= 0 and change.after.spare < change.before.spare:
-        danger = Danger.LOSES
+def _roles(title: str, makes: str, change: QuorumChange, know: Sequence[str]) -> Story:
     refusal = fatal(change)
-    danger = Danger.LOSES if refusal is not None else danger
     # The safe ways of what is refused are told by the refusal.
     ways = [] if refusal is not None else [f"{way[:1].upper()}{way[1:]}." for way in change.ways]
-    return Story(title, (makes, change.sentence), danger, refusal=refusal, quorum=change, know=(*know, *ways))
+    return Story(title, (makes, change.sentence), refusal=refusal, quorum=change, know=(*know, *ways))
 
 
 def fatal(change: QuorumChange) -> PlanRefusal | None:

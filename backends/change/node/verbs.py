@@ -64,6 +64,7 @@ VERBS = (
         suits=_with_role("worker"),
         check=check.promote,
         undo=lambda _, compiled, __: plan.undo_role(NodeDemote, compiled),
+        needs=_TASKS,
         goes_on=lambda _: True,
         done="promoted",
     ),

@@ -123,7 +123,6 @@ def _whole(parts: Sequence[Prepared]) -> Prepared:
     whole = Plan(
         _title(plans, _places(parts)),
         (*(text for plan in plans for text in plan.main), ORDER),
-        max(plan.danger for plan in plans),
         next((plan.refusal for plan in plans if plan.refusal is not None), None),
         next((plan.quorum for plan in plans if plan.quorum is not None), None),
         _drains(drains) if drains else None,

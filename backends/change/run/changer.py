@@ -22,6 +22,8 @@ from backends.change.names import find_container, find_node, unasked
 from backends.change.network.users import seen_from
 from backends.change.node.watch import NodeWatch
 from backends.change.plan import Plan, Verdict, plan, preview
+from backends.change.predict.inspector import Inspector
+from backends.change.predict.writes import predicted
 from backends.change.request import Request
 from backends.change.run.bound import Bound, BoundEngine, bind, gone, keys_of, meanwhile, named
 from backends.change.run.journal import Ending, Journal, JournalEntry, begun
@@ -36,7 +38,7 @@ from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
 from backends.errors import BackendError, NotFound, ReadOnly
-from backends.model import Key, Kind, LinkState, Snapshot, Value
+from backends.model import Key, Kind, LinkState, Service, Snapshot, Task, Value
 from backends.network_survey import survey
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
@@ -142,8 +144,8 @@ class Changer:
         """Reads anew what the plan of a request stands on. Raises ``BackendError``."""
         if self.everywhere:
             known = self.just_seen or (await survey(self.cluster)).snapshot
-            return await self._with_aliases(request, seen_from(known, self.node_id))
-        known, inputs = seen_from(self.cluster.snapshot, self.node_id), list[Input]()
+            return await self._with_aliases(request, await self._seen_from_node(known))
+        known, inputs = await self._seen_from_node(self.cluster.snapshot), list[Input]()
         if known.engine is None:
             info = await self.engine.info()
             inputs.append(EngineTold(info, self.now()))
@@ -159,7 +161,26 @@ class Changer:
         at = max((self.now(), *known.listed.values(), *known.as_of.values()))
         found = [_listing(kind, values, at, known) for kind, values in zip(kinds, answers, strict=True)]
         known = fold(known, found).snapshot
-        return await self._with_tasks(request, known, at) if of_services else known
+        return await self._with_tasks(request, known, at) if of_services else await self._with_owners(request, known)
+
+    async def _seen_from_node(self, known: Snapshot) -> Snapshot:
+        """The snapshot with the info of the engine that is changed: its API version and image store decide."""
+        if self.node_engine is not None and self.node_id not in known.engines:
+            known = replace(known, engines={**known.engines, self.node_id: await self.node_engine.info()})
+        return seen_from(known, self.node_id)
+
+    async def _with_owners(self, request: Request, known: Snapshot) -> Snapshot:
+        """The services and tasks behind the containers of a request, which only a manager can list."""
+        containers = (find_container(known, name) for kind, name in named(request) if kind is Kind.CONTAINER)
+        ids = sorted({container.service_id for container in containers if container and container.service_id})
+        if not ids or not self.cluster.snapshot.is_manager or self.cluster.snapshot.manager_problem:
+            return known
+        manager = self.cluster.engine
+        services = {s.id: s for s in await manager.list(Kind.SERVICE, {"id": ids}) if isinstance(s, Service)}
+        tasks = await manager.list(Kind.TASK, {"service": list(services)}) if services else ()
+        others = {id: task for id, task in known.tasks.items() if task.service_id not in ids}
+        listed = {task.id: task for task in tasks if isinstance(task, Task)}
+        return replace(known, services={**known.services, **services}, tasks=others | listed)
 
     async def _with_tasks(self, request: Request, known: Snapshot, at: float) -> Snapshot:
         """The tasks of the services that it changes, as they are before."""
@@ -216,7 +237,7 @@ class Changer:
         for another in beside:
             known = verb_of(another).after(another, known)
         try:
-            found = await plan(request, known, self.engine, around=around)
+            found = await plan(request, known, self.engine, around=around, engine_of=self.cluster.engine_at)
         except NotFound as error:
             return (FlagError(str(error), instead=error.hint),)
         if not isinstance(found, Plan):
@@ -230,6 +251,7 @@ class Changer:
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
         """The plan of both changes put together after a conflict (``Outcome.retry``)."""
         known = await self.survey(compiled.request)
+        compiled = await predicted(compiled, Inspector(known, self.engine, self.cluster.engine_at))
         return self._prepared(preview(compiled.request, known, compiled), known)
 
     def _prepared(self, found: Plan, known: Snapshot) -> Prepared:
@@ -264,7 +286,7 @@ class Changer:
             return Outcome(plan.request, OutcomeState.REFUSED, error.sentence, finding=error, hint=error.instead)
         outcome = await send(
             prepared.compiled,
-            BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot),
+            BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot, prepared.known),
             readonly=self.readonly,
             reconnect=self.engine.connect,
             clock=self.clock,

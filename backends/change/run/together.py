@@ -12,6 +12,7 @@ from backends.change.diagnostic import said
 from backends.change.line import render
 from backends.change.network.requests import NetworkRemove
 from backends.change.plan import Plan
+from backends.change.predict.summary import warnings
 from backends.change.request import Request
 from backends.change.run.batch import Batch, counted, prepare_all, sent
 from backends.change.run.changer import Changer, Prepared, Taken, Tell
@@ -133,7 +134,8 @@ async def prepare_together(
     batch = await prepare_all(changer, request.parts, meant=meant, in_order=True)
     if not isinstance(batch, Batch):
         return batch
-    story, whole = request.story, batch.whole
+    whole = batch.whole
+    story = replace(request.story, know=(*warnings(whole.plan.effects), *request.story.know))
     found = [
         replace(one, sentence=f"{part.plan.request.node}: {one.sentence}" if part.plan.request.node else one.sentence)
         for _, part in batch.parts

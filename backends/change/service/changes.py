@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
-from backends.change.cli.secrets import HIDDEN, is_secret_name, redacted_text
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.spec import Spec, nested
 from backends.change.story import ChangedValue, Effect
-from backends.state.wording import listing, short_image
+from backends.redaction import HIDDEN, redacted_text, redacted_value, redacted_words
+from backends.state.wording import differing, listing, short_image
 
 
 def _port_key(value: Any) -> str:
@@ -205,6 +205,8 @@ def _spaced(name: str) -> str:
     return text if text.isupper() else text[:1].lower() + text[1:]
 
 
+#: Characters from which a changed value is cut down to the part that differs.
+_LONG_VALUE = 60
 #: An image, and the platforms that come with it.
 IMAGE, PLATFORMS = (*CONTAINER, "Image"), ("TaskTemplate", "Placement", "Platforms")
 #: Values that only follow from others; a restart counts up.
@@ -218,12 +220,15 @@ def changed_values(found: Iterable[FieldChange], networks: Mapping[str, str]) ->
 
 def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedValue:
     what, (old, new) = change.what(networks), _both_shown(change)
+    if old == new and HIDDEN not in old and None not in (change.before, change.after):
+        old, new = map(redacted_text, change.values)  # the difference is in a detail that is usually left out
     if change.before is None:
         sentence = f"{what} is added" + (f": {new}." if new else ".")
     elif change.after is None:
         sentence = f"{what} is removed" + (f" (was {old})." if old else ".")
     else:
-        sentence = f"{what}: {old or 'empty'} → {new or 'empty'}."
+        short_old, short_new = differing(old, new, _LONG_VALUE)
+        sentence = f"{what}: {short_old or 'empty'} → {short_new or 'empty'}."
     return ChangedValue(what, old, new, change.effect, sentence)
 
 
@@ -238,10 +243,11 @@ def _both_shown(change: FieldChange) -> tuple[str, str]:
         return _attached(change.before), _attached(change.after)
     if path[2:3] in (("Secrets",), ("Configs",)):
         return _referred(change.before), _referred(change.after)
-    if ("Env" in path or "Labels" in path) and is_secret_name(path[-1]):
-        return ("" if change.before is None else HIDDEN), ("" if change.after is None else HIDDEN)
-    old, new = change.values
-    return redacted_text(old), redacted_text(new)
+    if path[-1] in ("Args", "Command", "Test"):
+        old, new = (" ".join(redacted_words(value or ())) for value in values)
+    else:
+        old, new = (redacted_value(path[-1], text) if text else "" for text in change.values)
+    return old, new
 
 
 def _with_digest(reference: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -12,17 +13,19 @@ from msgspec.structs import replace as changed
 from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.numbers import parse_uint
-from backends.change.cli.secrets import redacted_text
+from backends.change.cli.secrets import without_secret
 from backends.change.cli.surroundings import Surroundings
 from backends.change.names import find_service
-from backends.change.service.changes import changed_values, changes, restarts
+from backends.change.predict.effects import Action
+from backends.change.predict.summary import task_counts, task_summary
+from backends.change.service.changes import changed_values, changes, restarts, words
 from backends.change.service.check import subject
 from backends.change.service.compile import new_spec
 from backends.change.service.edit import as_create, network_names, update_of
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import as_object, replicas
 from backends.change.steps import Compiled
-from backends.change.story import Danger, Effect, Story, Undo
+from backends.change.story import Effect, Story, Undo
 from backends.model import Mode, Service, Snapshot
 from backends.state.placement import placement
 from backends.state.relations import relations
@@ -36,10 +39,10 @@ def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None
     try:
         build = new_spec(request, Surroundings(environ={}, read_file=lambda _: b""))
     except BadCommand:
-        return Story(title, (), Danger.NONE)
+        return Story(title, ())
     build.task["Networks"] = build.networks
     service = subject(build.spec).service
-    return Story(title, tuple(_runs(service, snapshot)), Danger.NONE, facts=_room(service, snapshot))
+    return Story(title, tuple(_runs(service, snapshot)), facts=_room(service, snapshot))
 
 
 def _runs(service: Service, snapshot: Snapshot) -> Iterator[str]:
@@ -78,27 +81,51 @@ def _room(service: Service, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
 def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
     """``service update``."""
     if request.options.flag("rollback"):
-        return rollback(request, snapshot)
+        return rollback(request, snapshot, compiled)
     service = find_service(snapshot, request.name)
     title = f"Update {request.name}"
     if compiled is None or not compiled.targets:
         return _foreseen(request, service, snapshot, title)
     target = compiled.targets[0]
     found = changes(as_object(target.before), as_object(target.after))
-    if not found:
-        return Story(title, ("Nothing changes.", "No task restarts."), Danger.NONE)
-    effect = restarts(found)
+    lines = _task_lines(service, target.name or request.name, compiled, snapshot)
+    if not found and not lines:
+        return Story(title, ("Nothing changes.", "No task restarts."))
     title = f"Restart {request.name}" if request.options.flag("force") and len(found) == 1 else title
-    lines = [_effect_line(effect, service, request.name, snapshot)]
-    danger = Danger.NONE if effect is Effect.NONE else Danger.STOPS
-    for change in found:
-        if change.path == ("Mode", "Replicated", "Replicas"):
-            count = change.after if isinstance(change.after, int) else 0
-            was = change.before if isinstance(change.before, int) else 0
-            lines.append(_scaled(request.name, was, count))
-            danger = max(danger, _scale_danger(was, count))
-    facts = _pace(service) if effect is Effect.RESTARTS else ()
-    return Story(title, tuple(lines), danger, facts=facts, values=changed_values(found, network_names(snapshot)))
+    rolls = bool(lines)
+    lines = lines or [f"Changes {request.name} without restarting it."]
+    if (count := replicas(target.after)) is not None and count != replicas(target.before):
+        lines.append(_scaled(request.name, replicas(target.before), count, rolls))
+    facts = _pace(service) if rolls else ()
+    return Story(title, tuple(lines), facts=facts, values=changed_values(found, network_names(snapshot)))
+
+
+def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot: Snapshot) -> list[str]:
+    """What the prediction says of a service's tasks, apart from another number of replicas."""
+    if service is None:
+        return []
+    counts, lines = task_counts(compiled.effects, service.name), []
+    if service.is_job:
+        return [f"Runs the job {name} again: {task_summary(counts) or 'no task starts'}."]
+    if restarted := counts[Action.REPLACE]:
+        lines.append(_restart_line(service, name, restarted, tasks_of(service, snapshot)))
+        target = next(target for target in compiled.targets if service.name in (target.name, name))
+        if restarts(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
+            unfinished = service.update is not None and not service.update.state.endswith("completed")
+            lines += ["Any write resumes its unfinished update."] if unfinished and not _rolls_back(compiled) else []
+    if moved := counts[Action.MOVE] + counts[Action.EVICT]:
+        leaving = (Action.MOVE, Action.EVICT)
+        nodes = sorted({e.node for e in compiled.effects if e.action in leaving and e.owner == service.name})
+        lines.append(
+            f"Moves {plural(moved, 'task')} of {name} off {listing(nodes)}, where the constraints do not match."
+        )
+    if service.mode is Mode.GLOBAL and (rest := Counter({a: counts[a] for a in (Action.STOP, Action.START)})).total():
+        lines.append(f"{name} runs on other nodes: {task_summary(rest)}.")
+    return lines
+
+
+def _rolls_back(compiled: Compiled) -> bool:
+    return any("rollback=previous" in step.path for step in compiled.writes)
 
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
@@ -120,14 +147,12 @@ def tasks_of(service: Service, snapshot: Snapshot) -> int:
     return len(tasks) or service.running or service.desired
 
 
-def _effect_line(effect: Effect, service: Service | None, name: str, snapshot: Snapshot) -> str:
-    """Tells what the strongest of several changes does to the tasks, and at what pace."""
-    if effect is Effect.NONE:
-        return f"Changes {name} without restarting it."
-    count = tasks_of(service, snapshot) if service is not None else 0
-    tasks = f"the {plural(count, 'task')} of {name}" if count else f"the tasks of {name}"
-    if effect is Effect.MOVES:
-        return f"Restarts only those of {tasks} whose node no longer fits."
+def _restart_line(service: Service | None, name: str, count: int, total: int) -> str:
+    """Says how many of a service's tasks restart, and at what pace."""
+    tasks = (
+        f"{count} of the {total} tasks" if count < total else f"the {plural(count, 'task')}" if count else "the tasks"
+    )
+    tasks = f"{tasks} of {name}"
     config = service.update_config if service is not None else None
     at_once = config.parallelism if config is not None else 1
     how = "all at once" if at_once == 0 else "one after the other" if at_once == 1 else f"{at_once} at a time"
@@ -148,22 +173,26 @@ def _foreseen(request: ServiceUpdate, service: Service | None, snapshot: Snapsho
     if "image" in options:
         image = options.text("image")
         what.append(f"image {image_change(service.image, image) if service is not None else image}")
-    what += [redacted_text(f"{n} {text}".strip()) for n, texts in options.items for text in texts if n not in _SAID]
+    what += [
+        f"{n} {without_secret(text, request.flags[n])}".strip()
+        for n, texts in options.items
+        for text in texts
+        if n not in _SAID
+    ]
     forced = options.flag("force")
     detail = f": {', '.join(what)}" if what else ""
     dirty = forced or any(not n.startswith(_QUIET) for n, _ in options.items)
     lines = []
     if dirty:
-        lines.append(_effect_line(Effect.RESTARTS, service, name, snapshot).rstrip(".") + f"{detail}.")
+        total = tasks_of(service, snapshot) if service is not None else 0
+        lines.append(_restart_line(service, name, total, total).rstrip(".") + f"{detail}.")
     elif what:
         lines.append(f"Changes {name} without restarting it{detail}.")
-    danger = Danger.STOPS if dirty else Danger.NONE
     count, was = _replicas(options), service.replicas if service is not None else None
     if count is not None:
-        lines.append(_scaled(name, was, count))
-        danger = max(danger, _scale_danger(was, count))
+        lines.append(_scaled(name, was, count, dirty))
     title = f"Restart {name}" if forced and not what and count is None else title
-    return Story(title, tuple(lines), danger)
+    return Story(title, tuple(lines))
 
 
 def _replicas(options: OptionSet) -> int | None:
@@ -188,32 +217,25 @@ def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None =
     """``service scale``."""
     lines: list[str] = []
     facts: list[tuple[str, str]] = []
-    danger = Danger.NONE
     for name, count in request.replicas:
         service = find_service(snapshot, name)
         was = service.replicas if service is not None else None
-        lines.append(_scaled(name, was, count))
-        danger = max(danger, _scale_danger(was, count))
+        others = _task_lines(service, name, compiled, snapshot) if compiled is not None else []
+        lines += [_scaled(name, was, count, bool(others)), *others]
         if service is not None and was is not None and count > was:
             facts += _room(service, snapshot)
     names = listing([name for name, _ in request.replicas])
-    return Story(f"Scale {names}", tuple(lines), danger, facts=tuple(facts))
+    return Story(f"Scale {names}", tuple(lines), facts=tuple(facts))
 
 
-def _scale_danger(was: int | None, count: int) -> Danger:
-    """Scaling to zero removes every container, with the data that only they hold."""
-    if count == 0 and was != 0:
-        return Danger.LOSES
-    return Danger.STOPS if was is None or count < was else Danger.NONE
-
-
-def _scaled(name: str, was: int | None, count: int) -> str:
+def _scaled(name: str, was: int | None, count: int, restarting: bool) -> str:
     if was is None:
         return f"{name} gets {plural(count, 'task')}."
     if count > was:
-        return f"Starts {plural(count - was, 'more task')} of {name}, {was} → {count}; nothing restarts."
+        rest = "" if restarting else "; nothing restarts"
+        return f"Starts {plural(count - was, 'more task')} of {name}, {was} → {count}{rest}."
     if count == was:
-        return f"{name} has {plural(was, 'replica')} already; nothing changes."
+        return f"{name} has {plural(was, 'replica')} already{'' if restarting else '; nothing changes'}."
     if count == 0:
         return f"Stops all {plural(was, 'task')} of {name}: it stops answering."
     return f"Stops {was - count} of {plural(was, 'task')} of {name}, {was} → {count}."
@@ -226,11 +248,21 @@ def rollback(request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compi
     image = ""
     if service is not None and service.previous_image and service.previous_image != service.image:
         image = f": image {image_change(service.image, service.previous_image)}"
-    lines = [f"Rolls {name} back to its previous spec{image}.", "Tasks that differ restart."]
+    lines, facts = [f"Rolls {name} back to its previous spec{image}."], []
+    if compiled is None:
+        lines.append("Tasks that differ restart.")
+    else:
+        lines += _task_lines(service, name, compiled, snapshot) or ["No task restarts."]
+        counts = task_counts(compiled.effects)
+        if service is not None and service.mode is Mode.REPLICATED and (counts[Action.STOP] or counts[Action.START]):
+            scaled = Counter({action: counts[action] for action in (Action.STOP, Action.START)})
+            lines.append(f"It had another number of replicas: {task_summary(scaled)}.")
+        if changed_words := [words(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields]:
+            facts.append(("changes", listing(changed_words, 8)))
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.update is not None and service.update.state == "rollback_completed"
     know = (f"{name} is already rolled back: this applies the undone change again.",) if rolled else ()
-    return Story(f"Roll back {name}", tuple(lines), Danger.LOSES if rolled else Danger.STOPS, know=know)
+    return Story(f"Roll back {name}", tuple(lines), know=know, facts=tuple(facts))
 
 
 def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
@@ -248,7 +280,7 @@ def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None
         for service in services
         if service.stack
     ]
-    return Story(f"Remove {names}", tuple(lines), Danger.LOSES, know=tuple(know), facts=tuple(facts))
+    return Story(f"Remove {names}", tuple(lines), know=tuple(know), facts=tuple(facts))
 
 
 def _freed(services: Sequence[Service]) -> str:

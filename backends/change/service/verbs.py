@@ -100,6 +100,7 @@ VERBS = (
         _SERVICE,
         check=check.remove,
         undo=lambda *_: Undo(note=ANEW),
+        needs=_TASKS,
         done="removed",
     ),
 )

@@ -5,22 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from backends.change.predict.effects import Action
+from backends.change.predict.summary import task_counts, task_summary
 from backends.change.request import Request, Several
-from backends.change.service.changes import changed_values, changes, restarts, words
+from backends.change.service.changes import changed_values, changes, words
 from backends.change.service.edit import network_names
 from backends.change.service.plan import tasks_of
 from backends.change.service.requests import ServiceRemove, ServiceRollback
-from backends.change.spec import as_object, replicas
+from backends.change.spec import as_object
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.steps import ApiCall, Compiled, SpecChange
-from backends.change.story import Danger, Effect, Fate, ServiceFate, Story, Undo
+from backends.change.story import Fate, ServiceFate, Story, Undo
 from backends.model import Service, Snapshot
 from backends.state.wording import listing, plural
-
-
-def _tasks(count: int, verb: str) -> str:
-    """``1 task starts``."""
-    return f"{plural(count, 'task')} {verb}{'s' if count == 1 else ''}"
 
 
 def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
@@ -28,7 +25,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     title = f"Deploy {request.name}"
     if compiled is None:
         file = listing(request.options.values("compose-file"))
-        return Story(title, (f"Compares {request.name} with {file}, and shows what would change.",), Danger.NONE)
+        return Story(title, (f"Compares {request.name} with {file}, and shows what would change.",))
     fates = tuple(_fates(request, snapshot, compiled))
     lost = [f"{words(path)} of {t.name}" for t in compiled.targets for path in sorted(t.by_hand)]
     know = [
@@ -41,18 +38,16 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     facts += [("labels", listing(updated, 8))] if updated else []
     counts = {fate: [one for one in fates if one.fate is fate] for fate in Fate}
     if not compiled.writes:
-        return Story(title, (f"{request.name} is as the file says; nothing changes.",), Danger.NONE, services=fates)
+        return Story(title, (f"{request.name} is as the file says; nothing changes.",), services=fates)
     told = ", ".join(f"{len(found)} {fate}" for fate, found in counts.items() if found)
     stops = sum(one.stops for one in fates)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
-    danger = Danger.LOSES if counts[Fate.REMOVED] else Danger.STOPS if stops else Danger.NONE
     return Story(
         title,
         (
             f"{plural(stops, 'task')} {verbs}." if stops else "No running task is touched.",
             f"Services: {told}." if told else "No service changes.",
         ),
-        danger,
         know=tuple(know if lost else ()),
         facts=tuple(facts),
         services=fates,
@@ -65,40 +60,30 @@ def _fates(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iter
     for step in compiled.writes:
         service = known.pop(step.path.split("/")[2], None) if step.method == "DELETE" else None
         if service is not None:
-            count = tasks_of(service, snapshot)
-            yield ServiceFate(service.name, Fate.REMOVED, _tasks(count, "stop"), count)
+            counts = task_counts(step.effects)
+            yield ServiceFate(service.name, Fate.REMOVED, task_summary(counts) or "no task runs", counts.total())
     for target in compiled.targets:
         if target.kind == "service":
-            yield _changed(target, known.pop(target.id, None), snapshot)
+            yield _changed(target, known.pop(target.id, None), compiled, snapshot)
     for step in compiled.writes:
         if step.path == "/services/create":
-            body = as_object(step.body)
-            wanted = replicas(body)
-            starts = "one task on each node" if wanted is None else _tasks(wanted, "start")
-            yield ServiceFate(str(body.get("Name")), Fate.CREATED, starts)
+            starts = task_summary(task_counts(step.effects)) or "no task starts"
+            yield ServiceFate(str(as_object(step.body).get("Name")), Fate.CREATED, starts)
     for service in sorted(known.values(), key=lambda one: one.name):
         yield ServiceFate(service.name, Fate.LEFT, "not written")
 
 
-def _changed(target: SpecChange, service: Service | None, snapshot: Snapshot) -> ServiceFate:
+def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceFate:
     before, after = as_object(target.before), as_object(target.after)
     found = changes(before, after)
     # A value that only follows from others is in no row.
     shown = {change.what(network_names(snapshot)): change.path in target.by_hand for change in found}
     values = [replace(v, by_hand=shown.get(v.what, False)) for v in changed_values(found, network_names(snapshot))]
-    effect = restarts(found)
-    count = tasks_of(service, snapshot) if service is not None else 0
-    more = (replicas(after) or 0) - (replicas(before) or 0)
-    stops = 0
-    if effect is Effect.RESTARTS:
-        told, stops = _tasks(count, "restart"), count
-    elif effect is Effect.MOVES:
-        told = "tasks move whose node no longer fits"
-    elif more:
-        told, stops = _tasks(abs(more), "start" if more > 0 else "stop"), max(0, -more)
-    else:
-        told = "tasks are kept"
-    return ServiceFate(target.name, Fate.CHANGED, told, stops, tuple(values))
+    counts = task_counts(compiled.effects, target.name)
+    summary = task_summary(counts) or "tasks are kept"
+    if service is not None and service.is_job:
+        summary = f"runs again: {summary}"
+    return ServiceFate(target.name, Fate.CHANGED, summary, counts.total() - counts[Action.START], tuple(values))
 
 
 def _thing(step: ApiCall) -> str:
@@ -109,7 +94,7 @@ def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) ->
     """Rolls the changed services back; removes a stack that was not there."""
     if request.name not in snapshot.stacks:
         return Undo(StackRemove(names=(request.name,)))
-    back: list[Request] = [ServiceRollback(name=t.name) for t in compiled.targets if t.kind == "service"]
+    back: list[Request] = [ServiceRollback(name=t.name) for t in compiled.changed if t.kind == "service"]
     made = [str(as_object(step.body)["Name"]) for step in compiled.writes if step.path == "/services/create"]
     back += [ServiceRemove(names=tuple(made))] if made else []
     gone = any(step.method == "DELETE" for step in compiled.writes)
@@ -137,4 +122,4 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(("stays", f"volume {listing(volumes)}, on its nodes" if volumes else "what other stacks and you made"))
     know = ("The content of its secrets cannot be read back.",) if dict(goes)["secrets"] else ()
-    return Story(f"Remove {names}", tuple(lines), Danger.LOSES, know=know, facts=tuple(facts))
+    return Story(f"Remove {names}", tuple(lines), know=know, facts=tuple(facts))

@@ -8,7 +8,7 @@ from backends.change.node.plan import fatal, led
 from backends.change.node.quorum import leaving
 from backends.change.request import Request
 from backends.change.steps import Compiled
-from backends.change.story import Danger, PlanRefusal, Story, Undo
+from backends.change.story import PlanRefusal, Story, Undo
 from backends.change.swarm.requests import (
     SwarmCa,
     SwarmInit,
@@ -32,8 +32,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
         lines.append(moved.sentence)
     know = tuple(moved.know()) if moved is not None else ()
     if not snapshot.is_manager or node is None:
-        danger = Danger.LOSES if moved is not None and moved.data else Danger.STOPS
-        return Story("Leave the swarm", tuple(lines), danger, drain=moved, know=know)
+        return Story("Leave the swarm", tuple(lines), drain=moved, know=know)
     change = leaving([node], snapshot)
     lines.append(change.sentence)
     refusal = fatal(change)
@@ -47,7 +46,6 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
     return Story(
         "Leave the swarm as a manager",
         tuple(lines),
-        Danger.LOSES,
         refusal=refusal,
         quorum=change,
         know=know,
@@ -72,7 +70,7 @@ _AUTHORITY = (
 
 def join(request: SwarmJoin, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
     """``swarm join``."""
-    return Story(f"Join the swarm at {request.remote}", ("The token decides: worker or manager.",), Danger.NONE)
+    return Story(f"Join the swarm at {request.remote}", ("The token decides: worker or manager.",))
 
 
 def join_token(request: SwarmJoinToken, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
@@ -95,7 +93,7 @@ def ca(request: SwarmCa, snapshot: Snapshot, compiled: Compiled | None = None) -
 
 
 def _shown(what: str) -> Story:
-    return Story(f"Show {what}", (), Danger.NONE)
+    return Story(f"Show {what}", ())
 
 
 def _rotated(title: str, told: tuple[str, tuple[str, str]], snapshot: Snapshot) -> Story:
@@ -108,7 +106,7 @@ def _rotated(title: str, told: tuple[str, tuple[str, str]], snapshot: Snapshot) 
         know.append(
             f"{listing(away, 3)} would get a new certificate only once back: the rotation ends when all nodes have one."
         )
-    return Story(f"Rotate {title}", (told[0],), Danger.LOSES, facts=tuple(facts), know=tuple(know))
+    return Story(f"Rotate {title}", (told[0],), facts=tuple(facts), know=tuple(know))
 
 
 def update(request: SwarmUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
@@ -116,11 +114,11 @@ def update(request: SwarmUpdate, snapshot: Snapshot, compiled: Compiled | None =
     options = request.options
     was = snapshot.swarm is not None and snapshot.swarm.autolock
     if "autolock" not in options or options.flag("autolock") is was:
-        return Story("Update the swarm", ("Changes settings of the managers; no task restarts.",), Danger.NONE)
+        return Story("Update the swarm", ("Changes settings of the managers; no task restarts.",))
     if options.flag("autolock"):
         facts = (("key", "shown by :tokens and by docker swarm unlock-key: keep it where managers are not"),)
-        return Story("Turn autolock on", _autolock(True), Danger.STOPS, facts=facts)
-    return Story("Turn autolock off", ("Managers restart without the unlock key again.",), Danger.STOPS)
+        return Story("Turn autolock on", _autolock(True), facts=facts)
+    return Story("Turn autolock off", ("Managers restart without the unlock key again.",))
 
 
 def is_alone(request: SwarmInit) -> bool:
@@ -140,7 +138,7 @@ def init(request: SwarmInit, snapshot: Snapshot, compiled: Compiled | None = Non
     if is_alone(request):
         return _alone(snapshot)
     lines = ("This node becomes the first manager.", "An odd number of managers, 3 or more, tolerates a failure.")
-    return Story("Start a swarm", (*lines, *_autolock(request.options.flag("autolock"))), Danger.NONE)
+    return Story("Start a swarm", (*lines, *_autolock(request.options.flag("autolock"))))
 
 
 def _alone(snapshot: Snapshot) -> Story:
@@ -160,7 +158,7 @@ def _alone(snapshot: Snapshot) -> Story:
         ("workers", "find this manager by themselves"),
         ("managers", "3 tolerate a failure of one"),
     )
-    return Story("Go on with this manager alone", tuple(lines), Danger.LOSES, know=tuple(know), facts=facts)
+    return Story("Go on with this manager alone", tuple(lines), know=tuple(know), facts=facts)
 
 
 def _autolock(on: bool) -> tuple[str, ...]:

@@ -9,7 +9,7 @@ from typing import Any
 from backends.change.cli.flags import Source
 from backends.change.request import Request
 from backends.change.steps import Compiled
-from backends.change.story import JOIN_ANEW, Danger, Story, Undo
+from backends.change.story import JOIN_ANEW, Story, Undo
 from backends.change.swarm import check, compile, output, plan
 from backends.change.swarm.requests import (
     SwarmCa,
@@ -91,7 +91,7 @@ VERBS = (
         SwarmUnlock,
         "swarm unlock",
         compile.unlock,
-        lambda *_: Story("Unlock this manager", (), Danger.NONE),
+        lambda *_: Story("Unlock this manager", ()),
         **_OWN,
         done="unlocked",
     ),

@@ -19,7 +19,7 @@ from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, co
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
-from backends.change.story import Danger, Story, Undo
+from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext, Verb
 from backends.change.volume.cluster import CLUSTER, cluster_spec
 from backends.model import Kind, Snapshot, Volume
@@ -113,10 +113,10 @@ def _check_create(request: VolumeCreate, snapshot: Snapshot, context: CheckConte
 
 def _plan_create(request: VolumeCreate, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     if cluster_spec(request.options) is not None:
-        return Story(f"Create cluster volume {request.name}", ("The swarm asks its CSI driver for it.",), Danger.NONE)
+        return Story(f"Create cluster volume {request.name}", ("The swarm asks its CSI driver for it.",))
     line = "Only tasks on this node find it; on others they get a volume of their own."
     lines = (line,) if on_node(snapshot) else ()
-    return Story(f"Create volume {request.name}{on_node(snapshot)}", lines, Danger.NONE)
+    return Story(f"Create volume {request.name}{on_node(snapshot)}", lines)
 
 
 def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -137,7 +137,7 @@ def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckConte
 
 def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     lines = [f"The data in {listing(request.names, 100)} is lost."]
-    return Story(f"Remove volume {listing(request.names)}{on_node(snapshot)}", tuple(lines), Danger.LOSES)
+    return Story(f"Remove volume {listing(request.names)}{on_node(snapshot)}", tuple(lines))
 
 
 def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -193,7 +193,7 @@ def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | N
     lines = [f"Removes {volume.name}, and its data." for volume in gone] or ["Nothing to remove."]
     lines += [f"Keeps {volume.name}: {why}." for volume in _unused(request, snapshot) if (why := never_pruned(volume))]
     title = f"Remove {plural(len(gone), 'unused volume')}{on_node(snapshot)}"
-    return Story(title, tuple(lines), Danger.LOSES if gone else Danger.NONE)
+    return Story(title, tuple(lines))
 
 
 #: What all of them have in common.

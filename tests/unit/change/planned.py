@@ -7,6 +7,7 @@ import copy
 from typing import Any
 
 from backends.change.line import parse_line, render
+from backends.change.names import find_node
 from backends.change.plan import Plan, plan
 from backends.change.request import Request
 from backends.model import Snapshot
@@ -22,9 +23,31 @@ def request_of(line: str) -> Request:
     return request
 
 
+class _InWorld(StandIn):
+    """Agrees with a snapshot on its nodes; a service had another image before."""
+
+    def __init__(self, snapshot, **options):
+        super().__init__(**options)
+        self.snapshot = snapshot
+
+    def _read(self, first, name, plain, query):
+        response = super()._read(first, name, plain, query)
+        if first == "nodes" and (node := find_node(self.snapshot, name)) is not None:
+            spec = {"Role": node.role, "Availability": node.availability, "Labels": response["Spec"]["Labels"]}
+            spec["Labels"] |= node.labels
+            return response | {"ID": node.id, "Spec": spec}
+        if first == "services" and self.service:
+            previous = copy.deepcopy(self.service)
+            previous["TaskTemplate"]["ContainerSpec"]["Image"] = "shop/web:0"
+            return response | {"PreviousSpec": previous}
+        return response
+
+
 def planned(line: str, snapshot: Snapshot | None = None, **stand_in: Any) -> Plan:
-    engine = StandIn(**{"service": copy.deepcopy(BEFORE), **stand_in})
-    found = asyncio.run(plan(request_of(line), snapshot or world(), engine, around=surroundings({})))
+    snapshot, service = snapshot or world(), copy.deepcopy(BEFORE)
+    del service["TaskTemplate"]["Placement"]["Constraints"]
+    engine = _InWorld(snapshot, **{"service": service, **stand_in})
+    found = asyncio.run(plan(request_of(line), snapshot, engine, around=surroundings({})))
     assert isinstance(found, Plan), found
     return found
 

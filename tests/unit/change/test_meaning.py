@@ -17,29 +17,29 @@ from tui.actions.changing import meaning
     ("line", "text"),
     [
         ("docker service scale web=5", "Starts 3 more tasks of web, 2 → 5; nothing restarts."),
-        ("docker service scale web=1", "Stops 1 of 2 tasks of web, 2 → 1. Asks first."),
-        ("docker service scale web=0", "Stops all 2 tasks of web: it stops answering. Shows its plan first."),
+        ("docker service scale web=1", "Stops 1 of 2 tasks of web, 2 → 1."),
+        ("docker service scale web=0", "Stops all 2 tasks of web: it stops answering."),
         ("docker service scale web=2", "web has 2 replicas already; nothing changes."),
         (
             "docker service update --image shop/web:2 web",
-            "Restarts the 2 tasks of web, one after the other, stopping first: image shop/web:1 → 2. Asks first.",
+            "Restarts the 2 tasks of web, one after the other, stopping first: image shop/web:1 → 2.",
         ),
         (
             "docker service update --force web",
-            "Restarts the 2 tasks of web, one after the other, stopping first. Asks first.",
+            "Restarts the 2 tasks of web, one after the other, stopping first.",
         ),
         ("docker service update --label-add a=b web", "Changes web without restarting it: label-add a=b."),
         (
             "docker service update --replicas 1 web",
-            "Stops 1 of 2 tasks of web, 2 → 1. Asks first.",
+            "Stops 1 of 2 tasks of web, 2 → 1.",
         ),
         (
             "docker service rollback web",
-            "Rolls web back to its previous spec: image shop/web:1 → 0. Tasks that differ restart. Asks first.",
+            "Rolls web back to its previous spec: image shop/web:1 → 0. Tasks that differ restart.",
         ),
         (
             "docker service rm web",
-            "Removes web and stops 2 tasks, for good. Frees port 8080. Shows its plan first.",
+            "Removes web and stops 2 tasks, for good. Frees port 8080.",
         ),
         ("docker node update --availability pause w1", "Places no new tasks on w1; running tasks stay."),
         ("docker network connect lonely box", "box gets an address of lonely, at once; nothing restarts."),

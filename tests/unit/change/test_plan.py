@@ -12,7 +12,7 @@ from msgspec.structs import replace as changed
 from backends.change.cli.surroundings import Surroundings
 from backends.change.line import render
 from backends.change.plan import Verdict, plan, preview
-from backends.change.story import Danger
+from backends.change.predict.effects import Danger
 from backends.model import UpdateStatus
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.support import StandIn, surroundings
@@ -183,7 +183,7 @@ def test_a_prune_lists_what_goes_and_what_stays() -> None:
         ("DELETE", "/networks/n-broken"),
         ("DELETE", "/networks/n-idle"),
     ]
-    assert found.danger is Danger.STOPS
+    assert found.danger is Danger.LOSES
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ import pytest
 from backends.change.node.drain import drain
 from backends.change.node.quorum import Votes, demoting, leaving, promoting
 from backends.change.plan import Verdict
-from backends.change.story import Danger
+from backends.change.predict.effects import Danger
 from backends.model import Attachment, Container
 from tests.unit.change.planned import planned, undo_line
 from tests.unit.change.world import by_id, managers, node, task, world

@@ -1,4 +1,4 @@
-"""``dnet-tui plan --json`` prints the requests of a line, and needs no more of an engine than they ask for."""
+"""``dnet-tui plan --json`` prints the requests of a line, each write with its predicted effects."""
 
 from __future__ import annotations
 
@@ -14,12 +14,24 @@ from backends.change.network.requests import NetworkConnect
 from tests.recorder.record import stand_in
 from tests.recorder.server import Served, serving
 from tests.recorder.state import write_files
-from tests.unit.change.support import SERVICE_ID
+from tests.unit.change.support import SERVICE_ID, StandIn
 
 
 @pytest.fixture
-def engine(tmp_path: Path) -> Iterator[tuple[Served, Path]]:
-    """The stand-in engine behind a socket; it has no lists, and ends the stream of events at once."""
+def engine(tmp_path: Path, monkeypatch) -> Iterator[tuple[Served, Path]]:
+    """The stand-in engine behind a socket; it lists one service, and ends the stream of events at once."""
+    read = StandIn._read
+
+    def with_lists(self, first, name, plain, query):
+        if plain == "/services":
+            return [{"ID": SERVICE_ID, "Spec": {**(self.service or {}), "Name": "web"}}] if self.service else []
+        if plain in ("/networks", "/nodes", "/tasks") or (plain in ("/secrets", "/configs") and not query):
+            return []
+        if plain == "/info":
+            return {"Swarm": {"NodeID": "node-mgr1", "LocalNodeState": "active", "ControlAvailable": True}}
+        return read(self, first, name, plain, query)
+
+    monkeypatch.setattr(StandIn, "_read", with_lists)
     socket = tmp_path / "e.sock"
     with serving(socket) as served:
         yield served, socket
@@ -64,6 +76,7 @@ def test_the_requests_are_printed(engine: tuple[Served, Path], line: str, reques
     # THEN its requests are printed, look-ups and all
     assert (done.returncode, done.stderr) == (0, "")
     assert [f"{step['method']} {step['path']}" for step in json.loads(done.stdout)] == requests
+    assert all(("effects" in step) is (step["method"] != "GET") for step in json.loads(done.stdout))
     # and nothing has been changed
     assert all(step["method"] == "GET" for step in served.seen)
 

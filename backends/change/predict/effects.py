@@ -1,0 +1,145 @@
+"""A predicted effect, and the one rule that derives a plan's risk level from its effects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import IntEnum, StrEnum
+
+from backends.api import Json
+
+
+class Danger(IntEnum):
+    """Risk level of a change, which decides how it is confirmed."""
+
+    NONE = 0
+    """Only adds, or changes what no task notices."""
+    STOPS = 1
+    """Stops or restarts something."""
+    LOSES = 2
+    """May lose data, a whole service, or the quorum."""
+
+
+class Action(StrEnum):
+    """What happens to an object. The values are part of ``plan --json``."""
+
+    CREATE = "create"
+    CHANGE = "change"
+    REMOVE = "remove"
+    START = "start"
+    STOP = "stop"
+    RESTART = "restart"
+    REPLACE = "replace"
+    """A new task takes the slot, on any node that fits."""
+    MOVE = "move"
+    """A new task takes the slot on another node."""
+    EVICT = "evict"
+    """The task has to leave its node, and its successor stays pending."""
+    ABANDON = "abandon"
+    """A local volume or bind mount stays on the node that its task leaves."""
+    PAUSE = "pause"
+    UNPAUSE = "unpause"
+    SIGNAL = "signal"
+    CONNECT = "connect"
+    DISCONNECT = "disconnect"
+    PULL = "pull"
+    TAG = "tag"
+    UNTAG = "untag"
+    JOIN = "join"
+    LEAVE = "leave"
+    PROMOTE = "promote"
+    DEMOTE = "demote"
+    ROTATE = "rotate"
+    WEAKEN = "weaken"
+    """The quorum is left without a manager to spare."""
+    REVERT = "revert"
+    """A change that was rolled back is applied again."""
+    UNKNOWN = "unknown"
+    """Could not be determined; ``note`` says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class PredictedEffect:
+    """One thing that a write does to one object."""
+
+    action: Action
+    kind: str
+    """``service``, ``task``, ``container``, ``volume``, ``image`` and so on."""
+    name: str = ""
+    """Empty where the engine chooses it, or where it could not be read."""
+    id: str = ""
+    node: str = ""
+    """Host name; empty for objects of the whole swarm, and where the scheduler decides."""
+    owner: str = ""
+    """The service of a task; the task, service or container that mounts a volume."""
+    path: str = ""
+    """Where a volume is mounted."""
+    fields: tuple[str, ...] = ()
+    """Changed fields, as dotted paths of the Engine API. Never their values, which may be secrets."""
+    count: int = 1
+    certain: bool = True
+    delayed: bool = False
+    """True where the container and its anonymous volumes stay until the task leaves the task history."""
+    recoverable: bool = False
+    """True for a removed object that can be had again, or that only takes up room."""
+    note: str = ""
+    container: str = ""
+    """ID of the container that is discarded with its anonymous volumes."""
+
+    @property
+    def danger(self) -> Danger:
+        """The risk level of this effect."""
+        if self.action is Action.REMOVE:
+            if self.kind == "task":  # an entry of the task history; its volumes are effects of their own
+                return Danger.NONE
+            return Danger.STOPS if self.recoverable else Danger.LOSES
+        if self.action is Action.STOP and self.kind == "service":
+            return Danger.LOSES
+        if self.action is Action.ABANDON:
+            return Danger.LOSES if self.certain else Danger.STOPS
+        if self.action is Action.UNKNOWN:
+            return Danger.STOPS if self.kind == "volume" else Danger.LOSES
+        if self.action is Action.CHANGE:
+            return Danger.STOPS if "EncryptionConfig.AutoLockManagers" in self.fields else Danger.NONE
+        return Danger.LOSES if self.action in _LOSING else Danger.NONE if self.action in _ADDING else Danger.STOPS
+
+    def as_json(self) -> dict[str, Json]:
+        """The effect as ``plan --json`` prints it."""
+        return {
+            "action": self.action.value,
+            "kind": self.kind,
+            "name": self.name,
+            "id": self.id,
+            "node": self.node,
+            "owner": self.owner,
+            "path": self.path,
+            "fields": list(self.fields),
+            "count": self.count,
+            "certain": self.certain,
+            "delayed": self.delayed,
+            "note": self.note,
+            "risk": self.danger.name.lower(),
+        }
+
+
+_LOSING = frozenset({Action.EVICT, Action.DEMOTE, Action.ROTATE, Action.WEAKEN, Action.REVERT})
+_ADDING = frozenset(
+    {Action.CREATE, Action.START, Action.UNPAUSE, Action.CONNECT, Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN}
+)
+
+
+def danger_of(effects: Iterable[PredictedEffect]) -> Danger:
+    """The risk level of a plan: that of its worst effect."""
+    return max((effect.danger for effect in effects), default=Danger.NONE)
+
+
+def changed_fields(before: Json, after: Json, prefix: str = "") -> tuple[str, ...]:
+    """Dotted paths at which two JSON values differ. A list is one value; a missing object is an empty one."""
+    if not all(value is None or isinstance(value, dict) for value in (before, after)):
+        return () if before == after else (prefix,)
+    old, new = (value if isinstance(value, dict) else {} for value in (before, after))
+    return tuple(
+        path
+        for key in dict.fromkeys((*old, *new))
+        for path in changed_fields(old.get(key), new.get(key), f"{prefix}.{key}" if prefix else key)
+    )

@@ -1,0 +1,65 @@
+"""The reads that a prediction needs beyond the snapshot."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from backends.change.spec import Spec, as_object, nested
+from backends.change.steps import Lookup, image_segments
+from backends.errors import ApiError, BackendError, NotFound, Unreachable
+from backends.model import Snapshot
+
+EngineOf = Callable[[str], Awaitable[Lookup]]
+"""Connects to the engine of a node, by ID. Raises ``BackendError``."""
+#: Seconds that a plan waits for another node. After that its volumes are derived from the spec and the image.
+NODE_TIMEOUT = 5.0
+
+
+class Inspector:
+    """Reads from the engine that a plan is for, and from other nodes; each path once."""
+
+    def __init__(self, snapshot: Snapshot, engine: Lookup, engine_of: EngineOf | None = None) -> None:
+        self.snapshot, self.engine, self._engine_of = snapshot, engine, engine_of
+        self._responses: dict[tuple[str, str], Any] = {}
+
+    async def read(self, path: str, node_id: str = "") -> Any:
+        """The response to a GET, ``None`` for a missing object. Raises ``BackendError``."""
+        key = ("" if node_id == self.snapshot.node_id else node_id, path)
+        if key not in self._responses:
+            try:
+                self._responses[key] = await (self._remote(*key) if key[0] else self.engine.call("GET", path))
+            except NotFound:
+                self._responses[key] = None
+        return self._responses[key]
+
+    async def _remote(self, node_id: str, path: str) -> Any:
+        node = self.snapshot.nodes.get(node_id)
+        if self._engine_of is None or node is None or node.state == "down":
+            raise Unreachable("The node is not connected.")
+        try:
+            async with asyncio.timeout(NODE_TIMEOUT):
+                return await (await self._engine_of(node_id)).call("GET", path)
+        except TimeoutError:
+            raise Unreachable("The node did not respond in time.") from None
+
+    async def objects(self, path: str, node_id: str = "") -> list[Spec]:
+        """The members of a listing. Raises ``BackendError``."""
+        response = await self.read(path, node_id)
+        return [as_object(member) for member in response] if isinstance(response, list) else []
+
+    async def image_volumes(self, reference: str) -> tuple[str, ...] | None:
+        """The paths of an image's ``VOLUME`` instructions; ``None`` where this engine does not have the image."""
+        try:
+            image = await self.read(f"/images/{image_segments(reference)}/json")
+        except ApiError:  # no valid reference
+            return None
+        return tuple(as_object(nested(image, "Config", "Volumes"))) if image else None
+
+    async def reachable(self, path: str, node_id: str) -> list[Spec] | None:
+        """The members of a listing of any node; ``None`` where that node cannot be read."""
+        try:
+            return await self.objects(path, node_id)
+        except BackendError:
+            return None

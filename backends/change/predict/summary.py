@@ -1,0 +1,91 @@
+"""A prediction in words."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+
+from backends.change.predict.effects import Action, PredictedEffect
+from backends.state.wording import listing, plural
+
+_TASK_VERBS = {
+    Action.STOP: "stop",
+    Action.REPLACE: "restart",
+    Action.MOVE: "move",
+    Action.EVICT: "stop",
+    Action.START: "start",
+}
+
+
+def task_counts(effects: Iterable[PredictedEffect], service: str = "") -> Counter[Action]:
+    """How many tasks each action affects for certain, in one service or in all."""
+    counts = Counter[Action]()
+    for effect in effects:
+        if effect.kind == "task" and effect.action in _TASK_VERBS and effect.certain and service in ("", effect.owner):
+            counts[effect.action] += effect.count
+    return counts
+
+
+def task_summary(counts: Counter[Action]) -> str:
+    """``2 tasks restart, 1 task stops``; empty where no task is affected."""
+    return ", ".join(
+        f"{plural(count, 'task')} {verb}{'s' if count == 1 else ''}"
+        + (" and no node fits" if action is Action.EVICT else "")
+        for action, verb in _TASK_VERBS.items()
+        if (count := counts[action])
+    )
+
+
+def lost_volumes(effects: Iterable[PredictedEffect]) -> list[PredictedEffect]:
+    """The anonymous volumes that go with their containers."""
+    return [effect for effect in effects if (effect.action, effect.kind) == (Action.REMOVE, "volume") and effect.owner]
+
+
+def mounted_at(volume: PredictedEffect) -> str:
+    """``/data of db.1 on worker-1``."""
+    return f"{volume.path} of {volume.owner}{f' on {volume.node}' if volume.node else ''}"
+
+
+def when_deleted(volume: PredictedEffect) -> str:
+    """``deleted``, or less than that."""
+    if volume.delayed:
+        return "left unused, deleted later"
+    return "deleted" if volume.certain else "may be deleted"
+
+
+def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Iterator[str]:
+    """What the verb's own text does not say: data that is lost or left behind, and what is unknown. ``moves`` is false
+    where the plan has a table of moving tasks."""
+    volumes = lost_volumes(effects)
+    for delayed in (False, True):
+        if not (group := [volume for volume in volumes if volume.delayed is delayed]):
+            continue
+        its = "its" if len(group) == 1 else "their"
+        what = f"{plural(len(group), 'anonymous volume')} ({listing(sorted({volume.path for volume in group}), 3)})"
+        if delayed:
+            yield f"The data in {what} is lost: new tasks start with empty ones, and the swarm deletes the old ones."
+        else:
+            yield f"{'Deletes' if any(v.certain for v in group) else 'May delete'} {what}: {its} data is lost."
+    for effect in effects:
+        if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note:
+            yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."
+        elif effect.action is Action.UNKNOWN and effect.kind != "volume":
+            yield f"Unknown effect: {effect.note}."
+    if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
+        nodes = listing(sorted({effect.node for effect in unknown}))
+        yield f"Unknown: {nodes} cannot be read. If the image has a VOLUME without a mount, its data there is lost."
+    if moves:
+        yield from _left_behind(effects)
+
+
+def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
+    for certain in (True, False):
+        if group := [effect for effect in effects if effect.action is Action.ABANDON and effect.certain is certain]:
+            owners, names = (listing(sorted({getattr(e, part) for e in group})) for part in ("owner", "name"))
+            if certain:
+                nodes = listing(sorted({effect.node for effect in group}))
+                yield f"The data in {names} stays on {nodes}: {owners} moves without it."
+            else:
+                yield f"{owners} may restart on another node, without the data in {names}."
+    if stranded := [effect.name for effect in effects if effect.action is Action.EVICT]:
+        yield f"No other node fits {listing(stranded)}: {'it stays' if len(stranded) == 1 else 'they stay'} pending."

@@ -1,0 +1,105 @@
+"""Effects of the writes to ``/nodes`` and ``/swarm``. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from msgspec.structs import replace as changed
+
+from backends.change.node.quorum import QuorumChange, is_manager, promoting
+from backends.change.predict import tasks
+from backends.change.predict.effects import Action, PredictedEffect, changed_fields
+from backends.change.spec import Spec, as_object
+from backends.model import Node, Snapshot
+
+_ROTATED = {
+    "rotateWorkerToken": "worker join token",
+    "rotateManagerToken": "manager join token",
+    "rotateManagerUnlockKey": "unlock key",
+}
+
+
+def node_after(node: Node, spec: Spec) -> Node:
+    """A node with another spec."""
+    role, availability = str(spec.get("Role") or node.role), str(spec.get("Availability") or node.availability)
+    return changed(node, role=role.lower(), availability=availability.lower(), labels=as_object(spec.get("Labels")))
+
+
+def node_updated(before: Node, after: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """A node gets another role, availability or labels."""
+    specs = [{"Role": node.role, "Availability": node.availability, "Labels": node.labels} for node in (before, after)]
+    if fields := changed_fields(as_object(specs[0]), as_object(specs[1])):
+        yield PredictedEffect(Action.CHANGE, "node", before.name, before.id, fields=fields)
+    if before.role != after.role:
+        action = Action.PROMOTE if after.role == "manager" else Action.DEMOTE
+        yield PredictedEffect(action, "node", before.name, before.id)
+    yield from tasks.node_changed(after, snapshot)
+
+
+def weakened(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """Promotions that leave no manager to spare where there was one, or no quorum."""
+    change: QuorumChange = promoting(nodes, snapshot)
+    if nodes and change.after.spare <= 0 and change.after.spare < change.before.spare:
+        yield PredictedEffect(Action.WEAKEN, "quorum", note=str(change.after))
+
+
+def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """A node is taken out of the list; one that is down only takes up a row."""
+    idle = node.state == "down" and not is_manager(node)
+    yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
+    yield from _vacated(node, snapshot)
+
+
+def _vacated(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    for effect in tasks.node_changed(changed(node, availability="drain"), snapshot):
+        yield replace(effect, delayed=False)
+
+
+def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """This engine leaves its swarm. A worker knows its tasks only by their containers."""
+    name, node = snapshot.node_name(snapshot.node_id), snapshot.nodes.get(snapshot.node_id)
+    yield PredictedEffect(Action.LEAVE, "swarm", node=name)
+    if snapshot.is_manager and sum(map(is_manager, snapshot.nodes.values())) <= 1:
+        yield PredictedEffect(Action.REMOVE, "swarm", note="with its services, networks, configs, secrets and tokens")
+    elif snapshot.is_manager:
+        yield PredictedEffect(Action.WEAKEN, "quorum", note="it still counts as a manager")
+    if node is not None and sum(map(is_manager, snapshot.nodes.values())) > snapshot.is_manager:
+        yield from (replace(effect, container="") for effect in _vacated(node, snapshot))
+    for container in task_containers:
+        id, names = str(container.get("Id")), container.get("Names") or [""]
+        yield PredictedEffect(
+            Action.REMOVE, "container", str(names[0]).removeprefix("/"), id, name, recoverable=True, container=id
+        )
+
+
+def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """``swarm init``."""
+    if not body.get("ForceNewCluster"):
+        yield PredictedEffect(Action.CREATE, "swarm")
+        yield PredictedEffect(Action.CREATE, "network", "ingress")
+        yield from joined(snapshot)
+        return
+    yield PredictedEffect(Action.WEAKEN, "quorum", note="this node becomes the only manager")
+    for node in snapshot.nodes.values():
+        if is_manager(node) and node.id != snapshot.node_id:
+            yield PredictedEffect(Action.DEMOTE, "node", node.name, node.id)
+
+
+def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """This engine becomes a node. It cannot see the global services that will start tasks on it."""
+    name = snapshot.node_name(snapshot.node_id)
+    yield PredictedEffect(Action.JOIN, "swarm", node=name)
+    yield PredictedEffect(Action.CREATE, "network", "docker_gwbridge", node=name, certain=False)
+    yield PredictedEffect(Action.START, "task", node=name, certain=False, note="global services and pending tasks")
+
+
+def updated(before: Spec, after: Spec, params: Mapping[str, str]) -> Iterator[PredictedEffect]:
+    """``POST /swarm/update``."""
+    fields = changed_fields(before, after)
+    rotated = [name for param, name in _ROTATED.items() if params.get(param) == "true"]
+    if {"CAConfig.ForceRotate", "CAConfig.SigningCACert"} & {*fields}:
+        rotated += ["root certificate", "worker join token", "manager join token"]
+    if fields:
+        yield PredictedEffect(Action.CHANGE, "swarm", fields=fields)
+    yield from (PredictedEffect(Action.ROTATE, "swarm", name) for name in rotated)

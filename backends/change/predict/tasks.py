@@ -1,0 +1,273 @@
+"""What the swarm's orchestrators do to tasks when a service or a node changes. Pure.
+
+The rules are swarmkit's: ``manager/orchestrator`` (``task.go``, ``replicated``, ``global``, ``jobs``, ``restart``,
+``taskreaper``, ``constraintenforcer``).
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from backends.change.node.drain import local_data
+from backends.change.predict.effects import Action, PredictedEffect
+from backends.change.spec import Spec, as_object
+from backends.model import Mode, Node, Service, Snapshot, Task
+from backends.state.constraints import parse_constraint, satisfies
+from backends.state.placement import placement
+from backends.state.relations import relations
+
+_GLOBAL = (Mode.GLOBAL, Mode.GLOBAL_JOB)
+#: Go sorts up to this many slots stably. Beyond that, which of two equal slots a scale-down takes is not predictable.
+_STABLE_SORT = 12
+
+
+@dataclass(frozen=True, slots=True)
+class SpecUpdate:
+    """A write that gives a service another spec. All specs are normalized."""
+
+    before: Spec
+    after: Spec
+    previous: Spec
+    """The spec before ``before``."""
+    templates: Mapping[str, Spec]
+    """The task template that each task was created from, by task ID; it may be older than ``before``."""
+    rollback: bool = False
+
+    def is_dirty(self, task: Task, node_matches: bool) -> bool:
+        """Whether the updater replaces a task (``IsTaskDirty``)."""
+        current, wanted = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
+        template = self.templates.get(task.id, current)
+        if template != wanted:
+            return _unplaced(template) != _unplaced(wanted) or not node_matches
+        # The API does not show a task's endpoint spec: it is that of the spec which the task was created from.
+        origin = self.before if _unplaced(template) == _unplaced(current) else self.previous
+        return origin.get("EndpointSpec") != self.after.get("EndpointSpec")
+
+
+def _unplaced(template: Spec) -> Spec:
+    return {key: value for key, value in template.items() if key != "Placement"}
+
+
+@dataclass(frozen=True, slots=True)
+class _Slot:
+    """The tasks of one replica, or of a global service on one node; the oldest first."""
+
+    service: Service
+    tasks: tuple[Task, ...]
+
+    @property
+    def active(self) -> Task | None:
+        return next((task for task in reversed(self.tasks) if _is_active(task)), None)
+
+    @property
+    def holder(self) -> Task | None:
+        """The task that occupies the slot: the active one, or one that ended and is not restarted."""
+        newest = self.tasks[-1]
+        return self.active or (None if will_restart(self.service, completed=newest.state == "complete") else newest)
+
+
+def _is_active(task: Task) -> bool:
+    return task.desired_state not in ("shutdown", "remove") and not (task.desired_state == "complete" and task.is_over)
+
+
+def will_restart(service: Service, *, completed: bool = False) -> bool:
+    """Whether the restart policy replaces a task that has ended."""
+    condition = service.restart.condition
+    return condition != "none" and not (completed and (condition == "on-failure" or service.is_job))
+
+
+def _slots(service: Service, snapshot: Snapshot) -> list[_Slot]:
+    grouped: dict[tuple[int, str], list[Task]] = {}
+    for task in sorted(relations(snapshot).tasks_of(service.id), key=lambda task: task.created or 0.0):
+        if task.desired_state != "remove":
+            grouped.setdefault((0, task.node_id) if service.mode in _GLOBAL else (task.slot, ""), []).append(task)
+    return [_Slot(service, tuple(grouped[key])) for key in sorted(grouped)]
+
+
+def _matches(service: Service, node: Node | None) -> bool:
+    constraints = filter(None, map(parse_constraint, service.constraints))
+    return node is not None and all(satisfies(node, constraint) for constraint in constraints)
+
+
+def _effect(action: Action, task: Task, service: Service, snapshot: Snapshot, *, delayed: bool) -> PredictedEffect:
+    node = snapshot.node_name(task.node_id) if task.node_id else ""
+    name = f"{service.name}.{node if service.mode in _GLOBAL else task.slot}"
+    return PredictedEffect(
+        action, "task", name, task.id, node, service.name, delayed=delayed, container=task.container_id
+    )
+
+
+def _deleted(tasks: Sequence[Task], service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    for task in tasks:
+        yield _effect(Action.STOP if _is_active(task) else Action.REMOVE, task, service, snapshot, delayed=False)
+
+
+def _maybe(effects: Iterator[PredictedEffect]) -> Iterator[PredictedEffect]:
+    return (replace(effect, certain=False) for effect in effects)
+
+
+def _started(service: Service, count: int = 1, node: str = "") -> Iterator[PredictedEffect]:
+    if count > 0:
+        yield PredictedEffect(Action.START, "task", node=node, owner=service.name, count=count)
+
+
+def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The past tasks that one more task pushes out of a slot's history."""
+    attempts = slot.service.restart.max_attempts
+    limit = attempts + 1 if attempts else snapshot.swarm.task_history if snapshot.swarm is not None else 5
+    past = [task for task in slot.tasks if not _is_active(task)]
+    yield from _maybe(
+        _deleted(past[: max(0, len(slot.tasks) + 1 - limit)] if limit >= 0 else (), slot.service, snapshot)
+    )
+
+
+def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
+    """A slot gets a new task of ``service``; ``moves`` is true where the old task's node is out of the question."""
+    action, elsewhere = Action.REPLACE, False
+    data = local_data(service, snapshot) if service.mode not in _GLOBAL and task.container_id else ()
+    if moves or data:
+        without = replace(snapshot, tasks={id: t for id, t in snapshot.tasks.items() if id != task.id})
+        elsewhere = any(node.id != task.node_id for node in placement(service, without).fitting)
+    if moves:
+        action = Action.MOVE if elsewhere else Action.EVICT
+    effect = _effect(action, task, service, snapshot, delayed=True)
+    yield effect
+    for mount in data if elsewhere else ():
+        if mount.source:
+            yield PredictedEffect(
+                Action.ABANDON, mount.type, mount.source, "", effect.node, effect.name, mount.target, certain=moves
+            )
+    yield from _reaped(slot, snapshot)
+
+
+def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The tasks of a new service, or of a new run of a job."""
+    if service.mode not in _GLOBAL:
+        yield from _started(service, service.replicas or 0)
+        return
+    for node in snapshot.nodes.values():
+        if node.takes_tasks and _matches(service, node):
+            yield from _started(service, node=node.name)
+
+
+def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The tasks of a service that is removed, its history included."""
+    for slot in _slots(service, snapshot):
+        yield from _deleted(slot.tasks, service, snapshot)
+
+
+def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The tasks of a service that is written. Even an unchanged spec resumes a paused update, and runs a job again."""
+    slots = _slots(old, snapshot)
+
+    def holder(slot: _Slot) -> Task | None:
+        return slot.active if update.rollback else slot.holder
+
+    def rolled(slot: _Slot, task: Task) -> Iterator[PredictedEffect]:
+        matches = _matches(new, snapshot.nodes.get(task.node_id))
+        if update.is_dirty(task, matches):
+            yield from _replaced(slot, task, new, snapshot, moves=bool(task.node_id) and not matches)
+
+    if old.is_job:
+        yield PredictedEffect(Action.RESTART, "service", old.name, old.id, note="every update runs a job again")
+        yield from removed(old, snapshot)
+        yield from created(new, snapshot)
+    elif old.mode is Mode.GLOBAL:
+        yield from _global(slots, holder, rolled, new, snapshot)
+    else:
+        held = [(slot, task) for slot in slots if (task := holder(slot)) is not None]
+        wanted = new.replicas or 0
+        ranked = _scale_down_order(held)
+        undecided = len(held) > max(_STABLE_SORT, wanted) and wanted and ranked[wanted - 1][0] == ranked[wanted][0]
+        for position, (rank, slot, task) in enumerate(ranked):
+            if undecided and rank == ranked[wanted][0]:
+                yield from _maybe(_deleted(slot.tasks, old, snapshot))
+                yield from _maybe(rolled(slot, task))
+            elif position < wanted:
+                yield from rolled(slot, task)
+            else:
+                yield from _deleted((task,), old, snapshot)
+                yield from _maybe(_deleted([past for past in slot.tasks if past is not task], old, snapshot))
+        yield from _started(new, wanted - len(held))
+        for slot in slots:
+            if holder(slot) is None:
+                yield from _maybe(_deleted(slot.tasks, old, snapshot))
+        if old.replicas and not wanted:
+            yield PredictedEffect(Action.STOP, "service", old.name, old.id)
+
+
+def _scale_down_order(held: Sequence[tuple[_Slot, Task]]) -> list[tuple[float, _Slot, Task]]:
+    """Ranks slots as a scale-down keeps them: one per node in turn, running ones first, unassigned ones last."""
+    per_node = Counter[str]()
+    ranked: list[tuple[float, _Slot, Task]] = []
+    for slot, task in sorted(held, key=lambda pair: (pair[1].state != "running", pair[1].slot)):
+        per_node[task.node_id] += 1
+        ranked.append((per_node[task.node_id] if task.node_id else float("inf"), slot, task))
+    return sorted(ranked, key=lambda entry: entry[0])
+
+
+def _global(
+    slots: Sequence[_Slot],
+    holder: Callable[[_Slot], Task | None],
+    rolled: Callable[[_Slot, Task], Iterator[PredictedEffect]],
+    service: Service,
+    snapshot: Snapshot,
+) -> Iterator[PredictedEffect]:
+    by_node = {slot.tasks[0].node_id: slot for slot in slots}
+    matching = [node for node in snapshot.nodes.values() if _matches(service, node)]
+    for node in snapshot.nodes.values():
+        slot = by_node.get(node.id)
+        task = holder(slot) if slot is not None else None
+        if node not in matching:
+            if task is not None and _is_active(task):
+                yield _effect(Action.STOP, task, service, snapshot, delayed=True)
+        elif node.takes_tasks and slot is not None and task is not None:
+            yield from rolled(slot, task)
+        elif node.takes_tasks:
+            yield from _started(service, node=node.name)
+            yield from _reaped(slot, snapshot) if slot is not None else ()
+    if not matching and any(slot.active for slot in slots):
+        yield PredictedEffect(Action.STOP, "service", service.name, service.id)
+
+
+def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The tasks that stop, move or start when a node gets another availability, role or labels; ``node`` is as it will
+    be. A paused node keeps its tasks, whatever their constraints say."""
+    before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
+    for service in snapshot.services.values():
+        matches, slots = _matches(service, node), _slots(service, snapshot)
+        here = [slot for slot in slots if (task := slot.holder) is not None and task.node_id == node.id]
+        if node.availability == "drain" or (node.availability == "active" and not matches):
+            for slot in here:
+                if (task := slot.active) is None:
+                    continue
+                if service.mode in _GLOBAL or not will_restart(service):
+                    yield _effect(Action.STOP, task, service, snapshot, delayed=True)
+                else:
+                    yield from _replaced(slot, task, service, after, moves=True)
+        elif node.takes_tasks and matches and service.mode is Mode.GLOBAL and not here:
+            yield from _started(service, node=node.name)
+            for slot in slots:
+                yield from _reaped(slot, snapshot) if slot.tasks[0].node_id == node.id else ()
+        elif node.takes_tasks and matches and not (before.takes_tasks and _matches(service, before)):
+            pending = sum(task is not None and task.state == "pending" for task in (slot.active for slot in slots))
+            yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
+
+
+def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """What the swarm does when the container of a task is stopped or removed by hand."""
+    task = snapshot.tasks.get(task_id)
+    service = snapshot.services.get(task.service_id) if task is not None else None
+    if task is None or service is None or not _is_active(task):
+        return
+    slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
+    paused = service.mode in _GLOBAL and task.node_id in snapshot.nodes and not snapshot.nodes[task.node_id].takes_tasks
+    if paused or not will_restart(service):
+        yield _effect(Action.STOP, task, service, snapshot, delayed=True)
+    elif will_restart(service, completed=True):
+        yield from _replaced(slot, task, service, snapshot, moves=False)
+    else:  # it depends on the exit code
+        yield _effect(Action.STOP, task, service, snapshot, delayed=True)
+        yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))

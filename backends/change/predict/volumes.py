@@ -1,0 +1,155 @@
+"""The volumes that come and go with containers and tasks.
+
+The engine deletes a volume with its container if no mount named it and no other container has it (moby,
+``daemon/mounts.go``). The swarm removes every task's container that way.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import posixpath
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from backends.change.predict.effects import Action, PredictedEffect
+from backends.change.predict.inspector import Inspector
+from backends.change.spec import Spec, as_object, nested
+from backends.change.steps import filters, query, segment
+from backends.model import MountSpec, Service
+
+_GENERATED_NAME = re.compile(r"[0-9a-f]{64}")
+
+
+def mounts_of(host_config: Spec) -> list[MountSpec]:
+    """The mounts that a container was created with, from ``-v``, ``--mount`` and ``--tmpfs``."""
+    mounts = [MountSpec(type="tmpfs", target=target) for target in host_config.get("Tmpfs") or ()]
+    for bind in host_config.get("Binds") or ():
+        source, _, rest = str(bind).partition(":")
+        kind = "bind" if source.startswith("/") else "volume"
+        mounts.append(MountSpec(type=kind, source=source, target=rest.partition(":")[0]) if rest else _at(source))
+    for mount in map(as_object, host_config.get("Mounts") or ()):
+        kind, source, target = (str(mount.get(key) or "") for key in ("Type", "Source", "Target"))
+        mounts.append(MountSpec(type=kind, source=source, target=target))
+    return mounts
+
+
+def _at(path: str) -> MountSpec:
+    return MountSpec(type="volume", target=path)
+
+
+def anonymous_paths(mounts: Sequence[MountSpec], declared: Iterable[str]) -> list[str]:
+    """Where a new container gets anonymous volumes: mounts without a source, and ``VOLUME`` paths without a mount."""
+    mounted = {posixpath.normpath(mount.target) for mount in mounts}
+    own = [mount.target for mount in mounts if mount.type == "volume" and not mount.source]
+    return list(dict.fromkeys((*own, *(path for path in map(posixpath.normpath, declared) if path not in mounted))))
+
+
+async def of_new_tasks(service: Service, inspector: Inspector) -> list[PredictedEffect]:
+    """What a node may add for a new task of a service; which node is the scheduler's choice."""
+    paths = anonymous_paths(service.mounts, await inspector.image_volumes(service.image) or ())
+    volumes = [(mount.source, mount.target) for mount in service.mounts if mount.type == "volume" and mount.source]
+    return [
+        PredictedEffect(Action.PULL, "image", service.image, owner=service.name, certain=False),
+        *(
+            PredictedEffect(Action.CREATE, "volume", name, owner=service.name, path=path, certain=False)
+            for name, path in (*volumes, *(("", path) for path in paths))
+        ),
+    ]
+
+
+async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
+    """For each effect of a plan, the anonymous volumes that go with the container which it discards."""
+    snapshot = inspector.snapshot
+    by_node: dict[str, dict[str, int]] = {}
+    for index, effect in enumerate(effects):
+        if effect.container:
+            task = snapshot.tasks.get(effect.id) if effect.kind == "task" else None
+            by_node.setdefault(task.node_id if task is not None else snapshot.node_id, {}).setdefault(
+                effect.container, index
+            )
+    # A container that is removed without its volumes still releases them for those that are removed after it.
+    removed = {e.id: index for index, e in enumerate(effects) if (e.action, e.kind) == (Action.REMOVE, "container")}
+    volumes: list[list[PredictedEffect]] = [[] for _ in effects]
+
+    async def on_node(node_id: str, discarded: dict[str, int]) -> None:
+        if node_id != snapshot.node_id and all([await _has_none(effects[i], inspector) for i in discarded.values()]):
+            return
+        containers = await _containers(inspector, node_id, list(discarded), "id")
+        if containers is None:
+            for index in discarded.values():
+                volumes[index] += await _derived(effects[index], inspector)
+            return
+        candidates = [
+            (discarded[container["Id"]], mount)
+            for container in containers
+            if container.get("Id") in discarded
+            for mount in await _anonymous(container, effects[discarded[container["Id"]]], inspector)
+        ]
+        users = await _containers(inspector, node_id, [mount["Name"] for _, mount in candidates], "volume") or ()
+        gone = discarded | removed
+        for index, mount in candidates:
+            holders = [user["Id"] for user in users if mount["Name"] in _volume_names(user)]
+            if all(gone.get(holder, len(effects)) <= index for holder in holders):
+                volumes[index].append(_deleted(effects[index], mount["Name"], str(mount.get("Destination", ""))))
+
+    await asyncio.gather(*(on_node(node_id, discarded) for node_id, discarded in by_node.items()))
+    return volumes
+
+
+async def _containers(inspector: Inspector, node_id: str, values: Sequence[str], by: str) -> list[Spec] | None:
+    """The containers of a node that a filter selects, 50 values a request; ``None`` if it cannot be read."""
+    containers: list[Spec] = []
+    for start in range(0, len(values), 50):
+        path = f"/containers/json{query(all='1', filters=filters(**{by: list(values[start : start + 50])}))}"
+        if node_id == inspector.snapshot.node_id:
+            containers += await inspector.objects(path)
+        elif (listed := await inspector.reachable(path, node_id)) is None:
+            return None
+        else:
+            containers += listed
+    return containers
+
+
+def _volume_names(container: Spec) -> list[str]:
+    return [str(mount.get("Name")) for mount in container.get("Mounts") or () if mount.get("Type") == "volume"]
+
+
+async def _anonymous(container: Spec, effect: PredictedEffect, inspector: Inspector) -> Iterator[Spec]:
+    """A generated name is not enough: a volume that was mounted by that name counts as named."""
+    generated = {name for name in _volume_names(container) if _GENERATED_NAME.fullmatch(name)}
+    service = _service(effect, inspector)
+    if service is not None:
+        generated -= {mount.source for mount in service.mounts}
+    elif generated:
+        details = await inspector.read(f"/containers/{segment(effect.container)}/json")
+        generated -= {mount.source for mount in mounts_of(as_object(nested(details, "HostConfig")))}
+    return (mount for mount in container.get("Mounts") or () if mount.get("Name") in generated)
+
+
+def _service(effect: PredictedEffect, inspector: Inspector) -> Service | None:
+    task = inspector.snapshot.tasks.get(effect.id) if effect.kind == "task" else None
+    return inspector.snapshot.services.get(task.service_id) if task is not None else None
+
+
+def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
+    return PredictedEffect(
+        Action.REMOVE, "volume", name, "", cause.node, cause.name, path, certain=cause.certain, delayed=cause.delayed
+    )
+
+
+async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
+    """True where a task's node need not be asked: only a digest proves that it runs the image that is here."""
+    return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
+
+
+async def _derived(effect: PredictedEffect, inspector: Inspector) -> list[PredictedEffect]:
+    """The anonymous volumes of a task whose node cannot be read, without their names."""
+    service, image = _service(effect, inspector), inspector.snapshot.tasks[effect.id].image
+    declared = await inspector.image_volumes(image)
+    paths = anonymous_paths(service.mounts if service is not None else (), declared or ())
+    volumes = [_deleted(effect, "", path) for path in paths]
+    if declared is None and effect.action is not Action.REMOVE:
+        note = f"{effect.node} cannot be read, and its image is not on this node"
+        volumes.append(replace(_deleted(effect, "", ""), action=Action.UNKNOWN, certain=False, note=note))
+    return volumes

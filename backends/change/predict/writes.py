@@ -1,0 +1,221 @@
+"""Predicts a plan by interpreting its API writes, so that all verbs that send the same have the same prediction."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+from urllib.parse import parse_qsl, unquote
+
+from backends.change.cli.image_reference import with_tag
+from backends.change.image.removal import ImageStore, can_be_pulled
+from backends.change.names import find, find_image, find_network, find_node, find_service
+from backends.change.predict import containers, swarm, tasks, volumes
+from backends.change.predict.effects import Action, PredictedEffect, changed_fields
+from backends.change.predict.inspector import Inspector
+from backends.change.service.check import subject
+from backends.change.service.defaults import normalized
+from backends.change.spec import Spec, as_object, nested
+from backends.change.steps import ApiCall, Compiled, filters, query, segment
+from backends.model import Kind, Network, Node, Service, Snapshot, Swarm
+
+_NEW_TASK = (Action.START, Action.REPLACE, Action.MOVE)
+
+
+async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Returns the same steps, each write with its effects. Only reads. Raises ``BackendError``."""
+    predictor = _Predictor(compiled, inspector, await _with_history_limit(compiled, inspector))
+    direct = [[] if step.reads else await predictor.effects(step) for step in compiled.steps]
+    lost = iter(await volumes.deleted_with([effect for effects in direct for effect in effects], inspector))
+    steps = [
+        replace(step, effects=tuple(each for effect in effects for each in (effect, *next(lost))))
+        for step, effects in zip(compiled.steps, direct, strict=True)
+    ]
+    return replace(compiled, steps=tuple(steps))
+
+
+async def _with_history_limit(compiled: Compiled, inspector: Inspector) -> Snapshot:
+    """The limit of the task history decides which past tasks a new one deletes."""
+    snapshot = inspector.snapshot
+    if not snapshot.is_manager or not any(target.kind in ("service", "node") for target in compiled.targets):
+        return snapshot
+    limit = nested(await inspector.read("/swarm"), "Spec", "Orchestration", "TaskHistoryRetentionLimit")
+    return snapshot if limit is None else replace(snapshot, swarm=Swarm(id="", task_history=int(limit)))
+
+
+class _Predictor:
+    """Goes through the writes of one plan in order."""
+
+    def __init__(self, compiled: Compiled, inspector: Inspector, snapshot: Snapshot) -> None:
+        self._inspector, self._snapshot = inspector, snapshot
+        self._before = {target.id: as_object(target.before) for target in compiled.targets}
+        self._node = self._snapshot.node_name(self._snapshot.node_id)
+        self._services = {service.name: service for service in self._snapshot.services.values()}
+        """Services as the writes so far leave them."""
+        self._promoted: list[Node] = []
+        self._images: ImageStore | None = None
+        self._new_containers: dict[str, str] = {}
+        """Names by the placeholder for their ID."""
+
+    async def effects(self, step: ApiCall) -> list[PredictedEffect]:
+        path, _, query_string = step.path.partition("?")
+        collection, _, rest = path.removeprefix("/").partition("/")
+        name, _, act = (rest, "", "remove") if step.method == "DELETE" else rest.rpartition("/")
+        params, body = dict(parse_qsl(query_string)), as_object(step.body)
+        match collection:
+            case "services":
+                effects = await self._service(act, unquote(name), params, body)
+            case "containers":
+                effects = await self._container(act, unquote(name), params, step)
+            case "nodes":
+                effects = list(self._node_write(act, unquote(name), body))
+            case "swarm":
+                effects = await self._swarm(act, params, body)
+            case "images":
+                effects = list(self._image(act, unquote(name), params))
+            case "networks" | "volumes" | "secrets" | "configs":
+                effects = list(self._object(Kind(collection[:-1]), act, unquote(name), body))
+            case "build":
+                effects = [PredictedEffect(Action.REMOVE, "build cache", node=self._node, recoverable=True)]
+            case _:
+                effects = [PredictedEffect(Action.UNKNOWN, collection, note=f"{step.method} {path} is not predicted")]
+        owners = dict.fromkeys(e.owner for e in effects if e.kind == "task" and e.action in _NEW_TASK)
+        for owner in filter(self._services.__contains__, owners):
+            effects += await volumes.of_new_tasks(self._services[owner], self._inspector)
+        return effects
+
+    async def _service(self, act: str, name: str, params: Mapping[str, str], body: Spec) -> list[PredictedEffect]:
+        snapshot = self._snapshot
+        if act == "create":
+            new = self._written(body)
+            return [PredictedEffect(Action.CREATE, "service", new.name), *tasks.created(new, snapshot)]
+        old = find_service(snapshot, name) or find_service(snapshot, str(body.get("Name", name)))
+        if act == "remove":
+            if old is None:
+                return [PredictedEffect(Action.REMOVE, "service", name)]
+            return [PredictedEffect(Action.REMOVE, "service", old.name, old.id), *tasks.removed(old, snapshot)]
+        before, rollback = self._before.get(name, {}), params.get("rollback") == "previous"
+        old = old or subject(before, name).service
+        stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
+        previous = as_object(nested(stored, "PreviousSpec"))
+        after = (previous or before) if rollback else body
+        listed = await self._inspector.objects(f"/tasks{query(filters=filters(service=[name]))}")
+        version = self._inspector.engine.api_version
+        templates = {
+            str(task.get("ID")): normalized({"TaskTemplate": task["Spec"]}, version)["TaskTemplate"]
+            for task in listed
+            if task.get("Spec")
+        }
+        before, after, previous = (normalized(spec, version) for spec in (before, after, previous))
+        update = tasks.SpecUpdate(before, after, previous, templates, rollback)
+        effects = list(tasks.updated(old, self._written(after, old.id), update, snapshot))
+        if fields := changed_fields(before, after):
+            effects.insert(0, PredictedEffect(Action.CHANGE, "service", old.name, old.id, fields=fields))
+        if rollback and old.update is not None and old.update.state == "rollback_completed":
+            effects.append(PredictedEffect(Action.REVERT, "service", old.name, old.id))
+        return effects
+
+    def _written(self, spec: Spec, id: str = "") -> Service:
+        service = subject(spec, id).service
+        self._services[service.name] = service
+        return service
+
+    async def _container(self, act: str, name: str, params: Mapping[str, str], step: ApiCall) -> list[PredictedEffect]:
+        if act == "create":
+            self._new_containers[step.makes] = params.get("name", "")
+            return await containers.created(params.get("name", ""), as_object(step.body), self._inspector)
+        if name in self._new_containers:
+            return [PredictedEffect(Action.START, "container", self._new_containers[name], node=self._node)]
+        known = find(self._snapshot, Kind.CONTAINER, name)
+        details = await self._inspector.read(f"/containers/{segment(known.id if known is not None else name)}/json")
+        # What the engine does not show is taken to be running: that is the case with the most effects.
+        details = as_object(details) or {"Name": name, "State": {"Running": True}}
+        return list(containers.acted(act, params, as_object(step.body), details, self._snapshot))
+
+    def _node_write(self, act: str, name: str, body: Spec) -> Iterator[PredictedEffect]:
+        snapshot = self._snapshot
+        node = find_node(snapshot, name)
+        if node is None:
+            yield PredictedEffect(Action.UNKNOWN, "node", name, note="the node is not listed")
+        elif act == "remove":
+            yield from swarm.node_removed(node, snapshot)
+        else:
+            after = swarm.node_after(node, body)
+            yield from swarm.node_updated(node, after, snapshot)
+            self._promoted += [node] if (node.role, after.role) == ("worker", "manager") else []
+            yield from swarm.weakened(self._promoted, self._inspector.snapshot)
+            self._snapshot = replace(snapshot, nodes={**snapshot.nodes, node.id: after})
+
+    async def _swarm(self, act: str, params: Mapping[str, str], body: Spec) -> list[PredictedEffect]:
+        effects: Iterable[PredictedEffect]
+        if act == "init":
+            effects = swarm.initialized(body, self._snapshot)
+        elif act == "join":
+            effects = swarm.joined(self._snapshot)
+        elif act == "leave":
+            of_tasks = query(all="1", filters=filters(label=["com.docker.swarm.task.id"]))
+            effects = swarm.left(await self._inspector.objects(f"/containers/json{of_tasks}"), self._snapshot)
+        elif act == "unlock":
+            effects = [PredictedEffect(Action.START, "swarm", node=self._node)]
+        else:
+            effects = swarm.updated(next(iter(self._before.values()), {}), body, params)
+        return list(effects)
+
+    def _image(self, act: str, name: str, params: Mapping[str, str]) -> Iterator[PredictedEffect]:
+        snapshot, node = self._snapshot, self._node
+        if act == "create":
+            repository, tag = params.get("fromImage", ""), params.get("tag", "")
+            name = f"{repository}{'@' if ':' in tag else ':'}{tag}" if tag else repository
+            yield PredictedEffect(
+                Action.PULL, "image", name.removeprefix("docker.io/").removeprefix("library/"), "", node
+            )
+        elif act == "tag":
+            target = with_tag(f"{params.get('repo', '')}:{params.get('tag') or 'latest'}")
+            source, holder = find_image(snapshot, name), find_image(snapshot, target)
+            if holder is not None and holder is not source:
+                yield PredictedEffect(Action.UNTAG, "image", target, holder.image_id, node)
+            if holder is None or holder is not source:
+                yield PredictedEffect(Action.TAG, "image", target, source.image_id if source else "", node)
+        elif "platforms" in params or (Kind.IMAGE, snapshot.node_id) not in snapshot.listed_on:
+            yield PredictedEffect(
+                Action.REMOVE, "image", name, node=node, certain=False, note=params.get("platforms", "")
+            )
+        else:
+            # All writes of a plan have the same options.
+            force, prune = bool(params.get("force")), not params.get("noprune")
+            store = self._images = self._images or ImageStore(snapshot, force=force, prune_parents=prune)
+            untagged, deleted = len(store.untagged), len(store.deleted)
+            store.remove(name)
+            yield from (PredictedEffect(Action.UNTAG, "image", tag, node=node) for tag in store.untagged[untagged:])
+            # Parents come back with the image that had them.
+            again = any(can_be_pulled(image, snapshot) for image in store.deleted[deleted:])
+            for image in store.deleted[deleted:]:
+                yield PredictedEffect(Action.REMOVE, "image", image.name, image.image_id, node, recoverable=again)
+
+    def _object(self, kind: Kind, act: str, name: str, body: Spec) -> Iterator[PredictedEffect]:
+        """Networks, volumes, secrets and configs."""
+        local = kind is Kind.VOLUME
+        if act == "create":
+            swarm_wide = body.get("Driver") == "overlay" or body.get("Scope") == "swarm"
+            local = local or (kind is Kind.NETWORK and not swarm_wide)
+            yield PredictedEffect(Action.CREATE, kind, str(body.get("Name") or ""), node=self._node if local else "")
+        elif act in ("connect", "disconnect"):
+            text, network = str(body.get("Container", "")), find_network(self._snapshot, name)
+            container = find(self._snapshot, Kind.CONTAINER, text)
+            yield PredictedEffect(
+                Action(act),
+                "container",
+                container.name if container is not None else self._new_containers.get(text, text),
+                container.id if container is not None else "",
+                self._node,
+                fields=(f"NetworkSettings.Networks.{network.name if network is not None else name}",),
+            )
+        else:
+            known = find(self._snapshot, kind, name)
+            local = local or (isinstance(known, Network) and not known.is_swarm)
+            node = self._node if local else ""
+            id = known.id if known is not None and kind is not Kind.VOLUME else ""
+            effect = PredictedEffect(Action.REMOVE, kind, known.name if known is not None else name, id, node)
+            if act == "update":
+                labels = [{"Labels": spec.get("Labels")} for spec in (self._before.get(name, {}), body)]
+                effect = replace(effect, action=Action.CHANGE, fields=changed_fields(labels[0], labels[1]))
+            yield effect

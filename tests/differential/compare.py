@@ -1,0 +1,220 @@
+"""Compares a prediction, as ``plan --json`` prints it, with the difference between two inventories."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from typing import NamedTuple
+
+from tests.differential.inventory import TASK_LABEL, Inventory, is_active
+
+_ENDS_TASK = ("stop", "replace", "move", "evict")
+_NEW_TASK = ("start", "replace", "move", "evict")
+_GENERATED = re.compile(r"[0-9a-f]{64}")
+
+
+class Fact(NamedTuple):
+    """Something that happened, or is predicted. An empty node is the swarm, or any node in a prediction."""
+
+    action: str
+    kind: str
+    name: str
+    node: str = ""
+
+
+def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
+    """All that happened unpredicted and, if the command was ``complete``, all that was predicted in vain."""
+    observed = list(_observed(before, after))
+    predicted = [(fact, effect) for effect in effects for fact in _promised(effect, before)]
+    problems = [f"not predicted: {fact}" for fact in observed if not any(_covers(p, fact) for p, _ in predicted)]
+    if complete:
+        problems += [
+            f"did not happen: {fact}"
+            for fact, effect in predicted
+            if effect["certain"] and not _is_optional(fact, effect) and not any(_covers(fact, o) for o in observed)
+        ]
+    return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed))
+
+
+def _covers(predicted, observed):
+    same = predicted[:2] == observed[:2] and predicted.node in ("", observed.node)
+    return same and predicted.name in ("*", observed.name)
+
+
+def _is_optional(fact, effect):
+    """A delayed removal may come at once; a field may have changed between two spellings of its zero value."""
+    return (fact.action == "remove" and effect["delayed"]) or fact.name.endswith((".Init", ".Isolation"))
+
+
+def _promised(effect, before):
+    action, kind, name, node = effect["action"], effect["kind"], effect["name"], effect["node"]
+    if kind == "task":
+        task = before.tasks.get(effect["id"])
+        if task is not None and action in _ENDS_TASK and is_active(task):
+            yield Fact("end", "task", effect["id"])
+        if task is not None:
+            yield Fact("remove", "task", effect["id"])
+    elif action == "change":
+        yield from (Fact("change", kind, f"{name} {path}") for path in effect["fields"])
+    elif action in ("connect", "disconnect"):
+        yield Fact(action, kind, f"{name} {effect['fields'][0].removeprefix('NetworkSettings.Networks.')}", node)
+    elif (action, kind) == ("create", "volume") and not name:
+        yield Fact(action, kind, f"{effect['owner']}:{effect['path']}" if effect["path"] else "*", node)
+    elif (action, kind) == ("remove", "volume") and effect["delayed"]:
+        yield from (Fact(step, kind, name, node) for step in ("release", "remove"))
+    elif (action, kind) == ("remove", "image"):
+        yield Fact(action, kind, effect["id"], node)
+    elif action == "pull":
+        if effect["certain"]:
+            yield Fact("tag", kind, name, node)
+    elif kind == "container" and TASK_LABEL in before.containers.get((node, effect["id"]), {}).get("Labels", ()):
+        yield from [Fact(action, kind, name, node)] * (action in ("pause", "unpause"))  # else its task shows it
+    elif action in ("create", "remove", "start", "stop", "restart", "pause", "unpause", "tag", "untag", "rotate"):
+        if (kind, action) not in _NOT_IN_INVENTORY:
+            yield Fact(action, kind, name, node)
+    elif action in ("join", "leave"):
+        yield Fact(action, kind, "", node)
+
+
+#: Effects that only show through others: tasks, membership.
+_NOT_IN_INVENTORY = {
+    *(("service", action) for action in ("stop", "restart")),
+    *(("swarm", action) for action in ("create", "remove")),
+    ("build cache", "remove"),
+}
+
+
+def _leaves(value, prefix=""):
+    if isinstance(value, dict):
+        return {k: v for key in value for k, v in _leaves(value[key], f"{prefix}{key}.").items()}
+    return {prefix[:-1]: value} if value else {}
+
+
+def _changed(kind, name, before, after):
+    old, new = _leaves(before), _leaves(after)
+    return [Fact("change", kind, f"{name} {path}") for path in {*old, *new} if old.get(path) != new.get(path)]
+
+
+def _observed(before, after):
+    for node, state in after.membership.items():
+        if state != (was := before.membership[node]):
+            yield Fact("start" if was == "locked" else "join" if state == "active" else "leave", "swarm", "", node)
+    if before.swarm and after.swarm:
+        yield from _of_swarm(before, after)
+    yield from _of_containers(before, after)
+    yield from _of_volumes(before, after)
+    for old, new, action in ((before, after, "remove"), (after, before, "create")):
+        for (node, id), name in old.networks.items():
+            if (node, id) not in new.networks and (node or (before.swarm and after.swarm)):
+                yield Fact(action, "network", name, node)
+    for old, new, action in ((before, after, "untag"), (after, before, "tag")):
+        for (node, id), tags in old.images.items():
+            yield from (Fact(action, "image", tag, node) for tag in tags if tag not in new.images.get((node, id), ()))
+    yield from (Fact("remove", "image", id, node) for node, id in before.images.keys() - after.images.keys())
+
+
+def _of_swarm(before, after):
+    yield from _changed("swarm", "", before.swarm["Spec"], after.swarm["Spec"])
+    for name in ("worker join token", "manager join token", "root certificate", "unlock key"):
+        if before.swarm[name] and after.swarm[name] and before.swarm[name] != after.swarm[name]:
+            yield Fact("rotate", "swarm", name)
+    for kind in ("service", "secret", "config", "node"):
+        old, new = getattr(before, f"{kind}s"), getattr(after, f"{kind}s")
+        for id, each in (old | new).items():
+            name = each["Description"]["Hostname"] if kind == "node" else each["Spec"]["Name"]
+            if id in old and id in new:
+                yield from _changed(kind, name, old[id]["Spec"], new[id]["Spec"])
+            elif id in old:
+                yield Fact("remove", kind, name)
+            else:
+                yield Fact("join", "swarm", "", name) if kind == "node" else Fact("create", kind, name)
+    for id, task in before.tasks.items():
+        if is_active(task) and not (id in after.tasks and is_active(after.tasks[id])):
+            yield Fact("end", "task", id)
+        if id not in after.tasks:
+            yield Fact("remove", "task", id)
+
+
+def _of_containers(before, after):
+    for (node, id), container in (after.containers | before.containers).items():
+        old, new, name = before.containers.get((node, id)), after.containers.get((node, id)), container["Name"]
+        was, now = (each["State"] if each else "" for each in (old, new))
+        if {was, now} == {"running", "paused"} and old.get("StartedAt") == new.get("StartedAt"):
+            yield Fact("pause" if now == "paused" else "unpause", "container", name, node)
+        if TASK_LABEL in container["Labels"]:
+            continue
+        ran, runs = was in ("running", "paused"), now in ("running", "paused")
+        if not old or not new:
+            yield Fact("create" if new else "remove", "container", name, node)
+        if ran != runs:
+            yield Fact("start" if runs else "stop", "container", name, node)
+        if old and new:
+            if ran and runs and old["StartedAt"] != new["StartedAt"]:
+                yield Fact("restart", "container", name, node)
+            yield from _changed("container", name, *(_settings(each) for each in (old, new)))
+            for first, second, action in ((old, new, "disconnect"), (new, old, "connect")):
+                for network in set(first["Networks"]) - set(second["Networks"]):
+                    yield Fact(action, "container", f"{name} {network}", node)
+
+
+def _settings(container):
+    # The restart policy is one field; the engine fills in OomKillDisable at the first start.
+    host = container["HostConfig"] | {"RestartPolicy": str(container["HostConfig"]["RestartPolicy"])}
+    return {"Name": container["Name"], "HostConfig": host}
+
+
+def _of_volumes(before, after):
+    yield from (Fact("remove", "volume", name, node) for node, name in before.volumes.keys() - after.volumes.keys())
+    for node, name in after.volumes.keys() - before.volumes.keys():
+        users = [c for (on, _), c in after.containers.items() if on == node and name in c["Mounts"]]
+        if _GENERATED.fullmatch(name) and users:
+            owner = users[0]["Labels"].get("com.docker.swarm.service.name", users[0]["Name"])
+            name = f"{owner}:{users[0]['Mounts'][name]}"
+        yield Fact("create", "volume", name, node)
+    # The anonymous volume of a task that has ended, or has a successor, is still there and never used again.
+    slots = {_slot(task) for id, task in after.tasks.items() if id not in before.tasks}
+    newest = {_slot(task): id for id, task in sorted(before.tasks.items(), key=lambda pair: pair[1]["CreatedAt"])}
+    for (node, id), container in before.containers.items():
+        task = before.tasks.get(container["Labels"].get(TASK_LABEL))
+        if task is None:
+            continue
+        ended = is_active(task) and not (task["ID"] in after.tasks and is_active(after.tasks[task["ID"]]))
+        succeeded = task["Status"]["State"] == "complete" and newest[_slot(task)] == task["ID"] and _slot(task) in slots
+        if (ended or succeeded) and (node, id) in after.containers:
+            yield from (Fact("release", "volume", n, node) for n in container["Mounts"] if _GENERATED.fullmatch(n))
+
+
+def _slot(task):
+    return task["ServiceID"], task.get("Slot") or task.get("NodeID")
+
+
+def _new_tasks(effects, before, after, complete):
+    """New tasks are as many as predicted, and those that move go elsewhere."""
+    if not (before.swarm and after.swarm):
+        return
+    new = [task for id, task in after.tasks.items() if id not in before.tasks]
+    started = Counter(after.service_of(task) for task in new)
+    least, most = Counter(), Counter()
+    for effect in effects:
+        if effect["kind"] == "task" and effect["action"] in _NEW_TASK:
+            least[effect["owner"]] += effect["count"] * (effect["certain"] and complete)
+            most[effect["owner"]] += effect["count"]
+            if effect["action"] in ("move", "evict") and effect["certain"] and complete:
+                for task in (task for task in new if _slot(task) == _slot(before.tasks[effect["id"]])):
+                    host = after.host(task.get("NodeID"))
+                    if host == effect["node"] or bool(host) != (effect["action"] == "move"):
+                        yield f"{effect['action']} {effect['name']}: the new task is on {host or 'no node'}"
+    for service in {*started, *least} - {""}:
+        if not least[service] <= started[service] <= most[service] and not most[""]:
+            yield f"{started[service]} new tasks of {service}, predicted {least[service]} to {most[service]}"
+
+
+def _risk(effects, observed):
+    risks = {effect["risk"] for effect in effects}
+    if (
+        any(fact.kind == "volume" and fact.action in ("remove", "release") for fact in observed)
+        and "loses" not in risks
+    ):
+        yield "data was lost below the risk level loses"
+    if any(fact.action in ("end", "stop", "restart", "pause") for fact in observed) and not risks - {"none"}:
+        yield "something stopped without a question"

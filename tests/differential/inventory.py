@@ -1,0 +1,118 @@
+"""Everything that the engines of a lab have, read without the product's code."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from tests.lab.engine_api import EngineError
+from tests.lab.lab import Lab
+
+TASK_LABEL = "com.docker.swarm.task.id"
+ENDED = {"complete", "shutdown", "failed", "rejected", "remove", "orphaned"}
+
+
+@dataclass
+class Inventory:
+    """Objects of the swarm by ID; those of one node by (node, ID or name)."""
+
+    services: dict = field(default_factory=dict)
+    tasks: dict = field(default_factory=dict)
+    nodes: dict = field(default_factory=dict)
+    secrets: dict = field(default_factory=dict)
+    configs: dict = field(default_factory=dict)
+    swarm: dict = field(default_factory=dict)
+    """The swarm's spec, and what can be rotated."""
+    networks: dict = field(default_factory=dict)
+    """The node is empty for a network of the swarm."""
+    containers: dict = field(default_factory=dict)
+    volumes: dict = field(default_factory=dict)
+    images: dict = field(default_factory=dict)
+    membership: dict = field(default_factory=dict)
+    """``active``, ``inactive`` or ``locked`` by node."""
+
+    def host(self, node_id):
+        return self.nodes.get(node_id, {}).get("Description", {}).get("Hostname", "")
+
+    def service_of(self, task):
+        return self.services.get(task["ServiceID"], {}).get("Spec", {}).get("Name", "")
+
+    def unsettled(self):
+        """What the swarm is still working on."""
+        busy = [f"task {id} is {task['Status']['State']}" for id, task in self.tasks.items() if not _at_rest(task)]
+        for service in self.services.values():
+            if service.get("UpdateStatus", {}).get("State") in ("updating", "rollback_started"):
+                busy.append(f"{service['Spec']['Name']} is updating")
+        for node in self.nodes.values():
+            if (node["Spec"]["Role"] == "manager") != ("ManagerStatus" in node):
+                busy.append(f"{self.host(node['ID'])} changes its role")
+        for (node, _), container in self.containers.items():
+            task = container["Labels"].get(TASK_LABEL)
+            orphan = task and task not in self.tasks and self.membership[node] == "active" and self.tasks
+            if orphan or container["State"] == "removing":
+                busy.append(f"container {container['Name']} is being removed")
+        return busy + ["the CA is being rotated"] * bool(self.swarm.get("rotating"))
+
+
+def is_active(task):
+    return task["Status"]["State"] not in ENDED
+
+
+def _at_rest(task):
+    state, desired = task["Status"]["State"], task["DesiredState"]
+    if desired == "remove" or (desired == "shutdown" and state == "running"):
+        return False
+    if state == "pending":
+        return desired == "shutdown" or bool(task["Status"].get("Err"))
+    return (state == "running" and desired == "running") or (state in ENDED and desired != "running")
+
+
+def take(lab: Lab) -> Inventory:
+    inventory = Inventory()
+    for node in lab.engines:
+        inventory.membership[node.name] = node.api("GET", "/info")["Swarm"]["LocalNodeState"]
+        _read_node(inventory, node)
+    manager = lab.manager
+    if inventory.membership[manager.name] == "active":
+        for kind in ("services", "tasks", "nodes", "secrets", "configs"):
+            getattr(inventory, kind).update({each["ID"]: each for each in manager.api("GET", f"/{kind}")})
+        for network in manager.api("GET", "/networks"):
+            if network["Scope"] == "swarm":
+                inventory.networks["", network["Id"]] = network["Name"]
+        swarm = manager.api("GET", "/swarm")
+        inventory.swarm = {
+            "Spec": swarm["Spec"],
+            "rotating": swarm["RootRotationInProgress"],
+            "worker join token": swarm["JoinTokens"]["Worker"],
+            "manager join token": swarm["JoinTokens"]["Manager"],
+            "root certificate": swarm["TLSInfo"]["TrustRoot"],
+            "unlock key": manager.api("GET", "/swarm/unlockkey")["UnlockKey"],
+        }
+    return inventory
+
+
+def _read_node(inventory, node):
+    for listed in node.api("GET", "/containers/json?all=1"):
+        container = {
+            "Name": listed["Names"][0].lstrip("/") if listed["Names"] else "",
+            "State": listed["State"],
+            "Labels": listed["Labels"] or {},
+            "Mounts": {mount["Name"]: mount["Destination"] for mount in listed["Mounts"] if mount["Type"] == "volume"},
+        }
+        if TASK_LABEL not in container["Labels"]:
+            try:
+                details = node.api("GET", f"/containers/{listed['Id']}/json")
+            except EngineError:  # removed since the listing
+                continue
+            container |= {
+                "StartedAt": details["State"]["StartedAt"],
+                "HostConfig": details["HostConfig"],
+                "Networks": sorted(details["NetworkSettings"]["Networks"] or ()),
+            }
+        inventory.containers[node.name, listed["Id"]] = container
+    for volume in node.api("GET", "/volumes")["Volumes"] or ():
+        inventory.volumes[node.name, volume["Name"]] = volume["Name"]
+    for image in node.api("GET", "/images/json?all=1"):
+        inventory.images[node.name, image["Id"]] = sorted(set(image["RepoTags"] or ()) - {"<none>:<none>"})
+    for network in node.api("GET", "/networks"):
+        if network["Scope"] != "swarm":
+            inventory.networks[node.name, network["Id"]] = network["Name"]

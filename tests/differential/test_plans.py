@@ -1,0 +1,119 @@
+"""On a real swarm: nothing happens that a plan did not predict, and all that it predicted happens."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+
+import pytest
+
+from backends.change.plan import Verdict
+from backends.change.predict.summary import lost_volumes
+from backends.change.verbs import NOUNS, verbs_of
+from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, Commands
+from tests.differential.trial import own_lab
+from tests.lab.fixtures import require_lab
+from tests.lab.images import BOX
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.fixture
+async def trial():
+    require_lab()
+    async with own_lab(f"plans-{os.getpid()}", os.getpid()) as trial:
+        yield trial
+    assert not trial.findings, "\n".join(trial.findings)
+
+
+async def test_random_commands(trial, tmp_path):
+    # WHEN seeded commands are planned and sent, THEN the fixture finds no difference
+    commands = Commands(trial.lab, 1, tmp_path)
+    while trial.sent.total() < 60:
+        await trial.run(*commands.next(trial.state))
+    assert len(trial.sent) >= 15
+
+
+async def test_every_verb(trial, tmp_path):
+    await _anonymous_volumes(trial)
+    await _moves(trial, tmp_path)
+    await _objects(trial, tmp_path)
+    await _membership(trial)
+    # A pull needs a registry: tests/contract has one.
+    declared = {verb.name for noun in NOUNS for verb in verbs_of(noun).values()}
+    assert declared - set(trial.sent) == {"image pull"}, trial.refused
+
+
+async def _anonymous_volumes(trial):
+    # GIVEN containers and tasks with anonymous volumes, from a mount or from the image
+    await trial.run("worker1", f"create --name a1 -v /scratch -v named:/named {BOX}")
+    await trial.run("worker2", f"run -d --rm --name a2 {DATABASE}")
+    await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name db --replicas 3 {DATABASE}")
+    # WHEN they go THEN the plan names each volume, asks as for a loss, and promises no data back
+    for node, line, count in (
+        ("worker1", "rm -v a1", 1),
+        ("worker2", "stop -t 0 a2", 1),
+        ("", "service update -d --force db", 3),
+        ("", "service rollback -d db", 3),
+        ("", "service scale -d db=2", 1),
+    ):
+        plan = await trial.run(node, line)
+        volumes = [volume for volume in lost_volumes(plan.effects) if volume.certain]
+        assert [len(volume.name) for volume in volumes] == [64] * count, line
+        assert plan.verdict is Verdict.CONFIRM, line
+        assert plan.undo.request is None or "does not come back" in plan.undo.note, line
+    assert (await trial.run("", "service rm db")).verdict is Verdict.CONFIRM
+
+
+async def _moves(trial, folder):
+    # GIVEN a stack with a service on one node
+    def deploy(node, replicas):
+        placed = {"replicas": replicas, "placement": {"constraints": [f"node.hostname=={node}"]}}
+        service = {"image": BOX, "deploy": placed | {"update_config": {"monitor": "1ms"}}}
+        (folder / "stack.yaml").write_text(json.dumps({"services": {"web": service}}))
+        return trial.run("", f"stack deploy -d --resolve-image never -c {folder / 'stack.yaml'} mv")
+
+    await deploy("manager1", 1)
+    # WHEN its constraint changes THEN the move counts as stopping, and no replica as a loss
+    moved = await deploy("worker1", 1)
+    assert (moved.verdict, moved.services[0].tasks) == (Verdict.ASK, "1 task moves")
+    assert (await trial.run("", "node update --availability drain worker1")).verdict is Verdict.CONFIRM
+    await trial.run("", "node update --availability active worker1")
+    assert (await deploy("worker1", 0)).verdict is Verdict.CONFIRM
+    await trial.run("", "stack rm mv")
+
+
+async def _objects(trial, folder):
+    (folder / "content").write_text("content")
+    for noun in ("secret", "config"):
+        await trial.run("", f"{noun} create x {folder / 'content'}")
+        await trial.run("", f"{noun} rm x")
+    for line in (
+        *(f"create --name c --stop-timeout 0 {BOX}", "start c", "pause c", "unpause c", "restart c", "rename c d"),
+        *("update --cpu-shares 256 d", "network create br", "network connect br d", "network disconnect br d"),
+        *("kill d", "wait d", "network rm br", "network create br", "volume create v", "volume rm v", "volume create"),
+        *("!commit scratch:1", "tag scratch:1 scratch:2", "rmi scratch:1", "image prune -af --filter label=scratch"),
+        *(f"{noun} prune -f" for noun in ("container", "network", "volume", "builder")),
+    ):
+        await trial.run("worker2", line)
+
+
+async def _membership(trial):
+    manager = trial.lab.manager
+    await trial.run("", f"service create {QUICK} --name everywhere --mode global {DATABASE}")
+    for line in ("node promote worker2", "node demote worker2", "swarm join-token --rotate worker"):
+        await trial.run("", line)
+    await trial.run("worker2", "swarm leave")
+    await trial.run("", "node rm --force worker2")
+    await trial.run("worker2", f"swarm init --advertise-addr {trial.lab.nodes['worker2'].address}")
+    await trial.run("worker2", "swarm leave --force")
+    await trial.run("", "service rm everywhere")
+    await trial.run("worker2", f"swarm join --token {trial.state.swarm['worker join token']} {manager.address}:2377")
+    for line in ("swarm ca", "swarm update --autolock", "swarm unlock-key --rotate"):
+        await trial.run("", line)
+    await trial.run("", "node update --availability pause worker2")
+    key = trial.state.swarm["unlock key"]
+    await asyncio.to_thread(manager.restart_engine)
+    await trial.settle()
+    await trial.run("", "swarm unlock", stdin=key.encode())

@@ -1,0 +1,108 @@
+"""Plans a command, sends it, waits for the lab to settle, and compares."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections import Counter
+from dataclasses import replace
+
+from backends.change.line import parse_line
+from backends.change.plan import Verdict
+from backends.change.request import Request
+from backends.change.run.changer import Changer, Prepared
+from backends.change.run.journal import Journal
+from backends.change.run.outcome import OutcomeState
+from backends.change.verbs import verb_of
+from tests.differential import inventory
+from tests.differential.commands import add_database_image
+from tests.differential.compare import mismatches
+from tests.lab import lab as labs
+from tests.lab.engine_api import EngineError
+from tests.lab.images import BOX
+from tests.lab.spec import LabSpec
+from tests.lab.swarm import opened
+
+#: Seconds without a change after which the swarm counts as settled; its task reaper runs every 0.25 s.
+QUIET = 0.4
+#: Seconds after which a difference that remains is a finding.
+TIMEOUT = 40.0
+
+
+class Trial:
+    def __init__(self, lab, cluster):
+        self.lab, self.cluster = lab, cluster
+        self.state = inventory.take(lab)
+        self.findings = []
+        self.sent = Counter()
+        """Commands that the engine carried out, by verb."""
+        self.refused = []
+        """Commands that the plan accepted and the engine did not."""
+
+    async def run(self, node, line, *, stdin=b""):
+        """Returns the plan, or ``None`` where there was none."""
+        if line.startswith("!commit"):
+            self._commit(node, *line.split()[1].split(":"))
+            return None
+        request = parse_line(f"docker {line}")
+        assert isinstance(request, Request), (line, request)
+        request = replace(request, node=node)
+        changer = await Changer(self.cluster, Journal(None), "lab").at(request)
+        prepared = await changer.prepare(request, replace(changer.surroundings, read_input=lambda: stdin), meant=())
+        if not isinstance(prepared, Prepared) or (prepared.plan.verdict is Verdict.REFUSE and not prepared.plan.fatal):
+            return None
+        effects = [effect for step in prepared.plan.requests for effect in step.get("effects", ())]
+        outcome = await changer.take(prepared, override=True)
+        done = outcome.state is OutcomeState.DONE
+        if done:
+            self.sent[verb_of(request).name] += 1
+        else:
+            self.refused.append(f"{node}: {line}: {outcome.sentence}")
+        quiet = not node or any(effect["kind"] == "task" or effect["action"] == "signal" for effect in effects)
+        problems = await self.settle(effects, done, QUIET if quiet else 0.0)
+        if problems:
+            self.findings.append("\n  ".join((f"{node or 'swarm'}: docker {line}", *problems)))
+        return prepared.plan
+
+    async def settle(self, effects=None, done=True, quiet=QUIET):
+        """Takes the next inventory. A late effect that this one misses is found with the next command."""
+        before, previous, since, deadline = self.state, None, 0.0, time.monotonic() + TIMEOUT
+        while True:
+            try:
+                self.state = await asyncio.to_thread(inventory.take, self.lab)
+            except EngineError:  # an election, or a manager that restarts
+                if time.monotonic() > deadline:
+                    raise
+                await asyncio.sleep(0.2)
+                continue
+            now = time.monotonic()
+            if self.state != previous:
+                previous, since = self.state, now
+            problems = self.state.unsettled()
+            problems += mismatches(effects, before, self.state, complete=done) if effects is not None else []
+            if (not problems and now - since >= quiet) or now > deadline:
+                return problems
+            await asyncio.sleep(quiet if not problems else 0.25)
+
+    def _commit(self, name, repository, tag):
+        node = self.lab.nodes[name]
+        id = node.api("POST", "/containers/create", {"Image": BOX, "Labels": {"scratch": str(time.time())}})["Id"]
+        node.api("POST", f"/commit?container={id}&repo={repository}&tag={tag}")
+        node.api("DELETE", f"/containers/{id}")
+        self.state = inventory.take(self.lab)
+
+
+@contextlib.asynccontextmanager
+async def own_lab(name, owner):
+    """A trial on a swarm of its own: the commands drain, prune and remove whatever is there."""
+    lab = labs.up(LabSpec(name, sample=False), owner=owner)
+    try:
+        add_database_image(lab)
+        async with opened(lab) as (cluster, _):
+            async with asyncio.timeout(90):
+                while len(cluster.snapshot.engines) < len(lab.nodes) - 1:
+                    await asyncio.sleep(0.05)
+            yield Trial(lab, cluster)
+    finally:
+        lab.down()
