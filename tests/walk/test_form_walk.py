@@ -81,7 +81,7 @@ def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab
     assert spec(lab, formed)["TaskTemplate"]["ContainerSpec"]["Env"] == ["COLOUR=blue"]
     # WHEN ours is chosen and confirmed
     app.answer("2", "C-s")
-    app.wait("y does it")
+    app.wait("Update formed?")
     app.answer("y")
     # THEN ours is there, and what only the other changed as well
     app.until(lambda screen: bool(re.search(rf"^▌ {formed}\b", screen, re.M)), f"the cursor on {formed}")
