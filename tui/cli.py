@@ -331,15 +331,17 @@ def crashed(options: StartOptions, crash: Exception) -> int:
     """Says in one sentence that the program ended on an error of its own, the story in the log; the exit code."""
     import traceback
 
+    from backends.redaction import redacted_text
+
     path = options.log_file or log_path()
     try:
         os.makedirs(os.path.dirname(path) or ".", mode=0o700, exist_ok=True)
         with open(path, "a", encoding="utf-8") as log:
-            log.write("".join(traceback.format_exception(crash)))
+            log.write(redacted_text("".join(traceback.format_exception(crash))))
         where = f"the details are in {path}"
     except OSError as problem:
         where = f"the details are not written down. {folders.unwritable(path, problem)}"
-    sentence = str(crash).strip().partition("\n")[0] or type(crash).__name__
+    sentence = redacted_text(str(crash)).strip().partition("\n")[0] or type(crash).__name__
     return failed(options.command, options.words, f"dnet-tui crashed: {sentence}; {where}", 1)
 
 

@@ -6,13 +6,13 @@ first change is asked for: most sessions only look.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from backends import quoting
 from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, short_image
@@ -100,7 +100,7 @@ def _scale(context: ActionContext) -> ChangeLines:
         raise ValueError(":scale takes SERVICE=REPLICAS, such as web=5.")
     rows = _services(context, "scale") if len(words) == 1 and words[0].isdecimal() else ()
     scaled = [f"{name_in_line(context.snapshot, key)}={words[0]}" for key in rows] or words
-    return ChangeLines((shlex.join(["docker", "service", "scale", *scaled]),), rows)
+    return ChangeLines((quoting.join(["docker", "service", "scale", *scaled]),), rows)
 
 
 def _image(context: ActionContext) -> ChangeLines:
@@ -125,7 +125,7 @@ def _each(context: ActionContext, verb: str, names: Sequence[str], *command: str
         raise ValueError(f":{verb} takes one name.")
     rows = () if names else _services(context, verb)
     names = names or [name_in_line(context.snapshot, key) for key in rows]
-    return ChangeLines(tuple(shlex.join(["docker", "service", *command, name]) for name in names), rows)
+    return ChangeLines(tuple(quoting.join(["docker", "service", *command, name]) for name in names), rows)
 
 
 def _services(context: ActionContext, verb: str) -> tuple[Key, ...]:
@@ -180,7 +180,7 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *words: str) -> tuple[str,
         names = _tags_to_remove(snapshot, key) if words[:2] == ("image", "rm") else ()
         groups.setdefault("" if clear else snapshot.node_name(node_id), []).extend(names or (name,))
     return tuple(
-        shlex.join(["docker", *(("-H", f"ssh://{node}") if node else ()), *words, *names])
+        quoting.join(["docker", *(("-H", f"ssh://{node}") if node else ()), *words, *names])
         for node, names in groups.items()
     )
 

@@ -20,6 +20,7 @@ from backends.change.steps import Compiled, Recorder, removes
 from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
+from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
@@ -146,7 +147,11 @@ def _check_there(request: DataRemove, snapshot: Snapshot, context: CheckContext)
             yield not_found(snapshot, kind, name, flag)
         elif users := relations(snapshot).users(found.key).services:
             used = f"{found.name} is used by {listing([service.name for service in users])}, so it cannot be removed."
-            yield error(used, flag, f"docker service update --{kind}-rm {found.name} takes it off a service")
+            yield error(
+                used,
+                flag,
+                f"{command_line('docker service update', f'--{kind}-rm', found.name)} takes it off a service",
+            )
 
 
 def _plan_remove(request: DataRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:

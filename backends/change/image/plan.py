@@ -22,6 +22,7 @@ from backends.change.steps import Compiled
 from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext
 from backends.model import Image, Kind, Snapshot
+from backends.quoting import command_line
 from backends.state.wording import listing, plural, size
 
 
@@ -106,7 +107,7 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
     for image in listed:
         lines.append(f"Removes {image.name}: {needed(image, specs) or 'no service uses it'}.")
         if len(image.tags) > 1:
-            lines.append(f"docker rmi {image.tags[-1]} would take that name alone.")
+            lines.append(f"{command_line('docker rmi', image.tags[-1])} would take that name alone.")
         if not can_be_pulled(image, snapshot):
             lines.append(_no_registry(image))
     if intermediate := len(removal.deleted) - len(listed):

@@ -14,6 +14,7 @@ from backends.change.network.driver_options import PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet
 from backends.change.story import Story, Together
+from backends.quoting import command_line
 from backends.routes import NodeRoutes
 from backends.state.wording import listing, plural
 
@@ -113,7 +114,7 @@ def shared_network(
         ),
         know=tuple(know),
         facts=(
-            ("use it", f"docker service create --network {name} …; there is no port to publish"),
+            ("use it", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
             ("undo", f"mark {name} and each {source} in Networks: one key removes them all"),
             *(("later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in left),
         ),

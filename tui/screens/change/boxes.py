@@ -7,6 +7,7 @@ from backends.change.network.requests import NetworkDisconnect
 from backends.change.network.users import name_of
 from backends.change.request import Request
 from backends.model import Key
+from backends.quoting import command_line
 from tui.screens.change.network_connect import ConnectBox
 from tui.screens.change.network_held import remove
 from tui.screens.change.network_prune import open_prune
@@ -83,7 +84,7 @@ def disconnect(screen: ScreenUi, network_key: Key, holder: Key) -> None:
             screen.say("The endpoint is gone.", bad=True)
             return
         # Its container is gone: only by force does the engine drop what is left of it.
-        line = f"docker network disconnect --force {words} {end.name or end.container_id}"
+        line = command_line("docker network disconnect --force", words, end.name or end.container_id)
         parsed = parse_line(line)
         if not isinstance(parsed, Request):
             screen.say(parsed[0].sentence, bad=True)

@@ -1,0 +1,29 @@
+"""The report on a client whose proxy gets the requests."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from dataclasses import replace
+
+import msgspec
+
+from backends.model import Service
+from backends.trace.judge import report
+from tests.unit.trace.test_judge import seen
+
+
+def test_the_fix_is_quoted_and_the_password_hidden() -> None:
+    # GIVEN a service with a password in its proxy, and shell syntax in NO_PROXY
+    evidence = seen("web", "db")
+    environment = {"HTTP_PROXY": "http://bob:hunter2@proxy:3128", "NO_PROXY": "localhost;touch marker;"}
+    containers = {**evidence.view.containers}
+    containers["web"] = msgspec.structs.replace(containers["web"], environment=environment)
+    source = replace(evidence.source, service=Service(id="s", name="web"))
+    # WHEN it is traced
+    record = report(replace(evidence, source=source, view=replace(evidence.view, containers=containers))).record()
+    # THEN the value stays one argument, and the password is nowhere
+    assert record["cause"] == "http-proxy"
+    assert shlex.split(record["mend"])[3:] == ["--env-add", "NO_PROXY=localhost;touch marker;,db", "web"]
+    assert "http://bob:***@proxy:3128" in record["sentence"]
+    assert "hunter2" not in json.dumps(record)
