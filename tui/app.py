@@ -184,9 +184,18 @@ class DnetApp(App[object], inherit_bindings=False):
         await cluster.start()
         self._bridge.start()
         self.set_timer(SETTLE, self.main.watch_alarms)
+        self.set_timer(SETTLE, self._offer_recovery)
         reason = demo_reason(self.session)
         if reason:
             self.main.toast.say(reason, "warn")
+
+    def _offer_recovery(self) -> None:
+        from backends.change.run.shutdown import has_records
+
+        if self.session.journal is not None and has_records(self.session.journal.parent):
+            from tui.screens.change.recover import offer_recovery
+
+            self.main.begin(offer_recovery(self.main, asked=False), "unfinished changes")
 
     def now(self) -> Moment:
         """The cluster as it is known now, with all that drawing depends on."""

@@ -60,6 +60,7 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("events", "print the events of all nodes; --follow keeps following"),
     ("plan", "show what a docker command would do and send; change nothing"),
     ("do", "run a docker command that changes something, and wait until it has converged"),
+    ("recover", "list changes that were interrupted half way; finish or undo one"),
     ("compose", "write a compose file from a running stack; deploying it changes nothing"),
     ("cp", "copy files between this machine and a container on any node"),
     ("forward", "make ports of a container reachable on this machine, until ctrl-c"),

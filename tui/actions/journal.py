@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.runs import Opens, page_action
+from tui.actions.runs import Opens, Prompts, page_action
 from tui.actions.spec import ActionSpec
 
 _VIEW = frozenset({"journal"})
@@ -16,6 +16,15 @@ JOURNAL: tuple[ActionSpec, ...] = (
         group="Program",
         verb="journal",
         run=Opens("journal"),
+    ),
+    ActionSpec(
+        id="change.recover",
+        title="unfinished changes",
+        help="Finishes or undoes a change of several steps that was interrupted; shows its plan first.",
+        group="Program",
+        verb="recover",
+        changes=True,
+        run=Prompts("recover"),
     ),
     page_action(
         "journal.again",

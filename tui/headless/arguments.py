@@ -119,6 +119,13 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         ("--json", "", "", "the outcome as one JSON object: outcome, text, seconds, ids"),
         _TIMEOUT,
     ),
+    "recover": (
+        ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
+        ("--confirm", "", "NAME", "the word to type in, for production: finish or undo"),
+        ("--without-journal", "", "", "send it even if the journal cannot be written, with a warning"),
+        _JSON,
+        _TIMEOUT,
+    ),
 }
 
 _USAGE = {
@@ -134,9 +141,15 @@ _USAGE = {
     "forward": "[options] SERVICE|TASK|CONTAINER PORT[:LOCAL] ...",
     "plan": "[options] -- docker COMMAND ...",
     "do": "[options] -- docker COMMAND ...",
+    "recover": "[options] [finish|undo|discard [ID]]",
 }
 _CODES = "Exit code: 0, 1 no answer, 2 usage, 3 some nodes could not be asked (see stderr).\n"
 _MORE = {
+    "recover": (
+        "Without a word it lists the changes of several steps that were interrupted in this cluster, each with the\n"
+        "plans that finish and undo it. discard forgets one and changes nothing. ID is needed if there are several.\n"
+        "Exit code: 0 none is unfinished, or it is done; 1 one is listed, or it failed; 2 usage or not confirmed.\n"
+    ),
     "exec": (
         "Without a command it opens a shell on a terminal: bash, ash, then sh; ctrl+] leaves it. Of a service it\n"
         "takes the healthiest replica. The exit code is the command's own; 126 it cannot be executed, 127 it was\n"
@@ -215,7 +228,7 @@ _MORE = {
 #: Sub-commands that take a docker command.
 DOCKER_LINES = ("plan", "do")
 #: Commands whose words may stand between options.
-_MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion")
+_MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion", "recover")
 
 _SPAN = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")
 

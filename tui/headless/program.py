@@ -16,6 +16,7 @@ from pathlib import Path
 
 from backends import docker_config, folders, own_container
 from backends.api import Interest
+from backends.change.run import shutdown
 from backends.cluster import EngineCluster
 from backends.contexts import resolve, written
 from backends.engine.client import SdkEngine
@@ -49,6 +50,7 @@ _KINDS = {
     "forward": frozenset({Kind.CONTAINER}),
     "plan": frozenset[Kind](),
     "do": frozenset[Kind](),
+    "recover": frozenset[Kind](),
     "compose": frozenset[Kind](),
 }
 #: Errors of a file or device that takes no more.
@@ -56,7 +58,7 @@ _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 #: Sub-commands that a read-only session refuses.
 _CHANGING = ("exec", "do", "forward")
 #: Sub-commands that read or write files of the user: guards and the journal, too.
-_WITH_FILES = (*_CHANGING, "plan", "cp", "compose", "capture", "config")
+_WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "config")
 
 
 def run(options: StartOptions, given: Arguments) -> int:
@@ -104,14 +106,23 @@ def _part() -> None:
 
 
 async def _minding_signals(work: Coroutine[None, None, int], caught: list[int]) -> int:
-    """Ends the work in good order on SIGINT, SIGTERM and SIGHUP, so that terminal and engine are left as found."""
+    """Ends the work in good order on SIGINT, SIGTERM and SIGHUP, so that terminal and engine are left as found. A
+    change of several steps is finished first, except on SIGINT: its user is still there, and wants it to stop."""
     task = asyncio.ensure_future(work)
+    finishing: list[asyncio.Task[None]] = []
     if threading.current_thread() is threading.main_thread():
         loop = asyncio.get_running_loop()
 
         def end(number: int) -> None:
             caught.append(number)
-            task.cancel()
+            titles = shutdown.unfinished_titles()
+            if number == signal.SIGINT or not titles:
+                task.cancel()
+            elif not finishing:
+                finishing.append(loop.create_task(shutdown.finish_changes()))
+                finishing[0].add_done_callback(lambda _: task.cancel())
+                with contextlib.suppress(OSError):
+                    plain.say(f"{titles[0]}: sending its remaining steps first, for at most {shutdown.LIMIT:g} s")
 
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(number) is not signal.SIG_IGN:  # nohup stays what it is
@@ -132,6 +143,10 @@ async def _run(options: StartOptions, config: Settings, given: Arguments) -> int
                 from tui.headless import do
 
                 return await do.run(connection, given)
+            case "recover":
+                from tui.headless import recover
+
+                return await recover.run(connection, given)
             case "exec" if given.nodes:
                 from tui.headless import exec_nodes
 
@@ -225,7 +240,18 @@ async def _connected(options: StartOptions, config: Settings, given: Arguments) 
         await cluster.start()
         if given.allow_helper:
             cluster.inside.helpers = True
-        yield ConnectedCluster(cluster, context, readonly, marks.mark == "production", demo)
+        connection = ConnectedCluster(cluster, context, readonly, marks.mark == "production", demo)
+        if given.command not in ("recover", "exec", "check"):
+            stack.callback(_mention_unfinished, connection, given)
+        yield connection
+
+
+def _mention_unfinished(connection: ConnectedCluster, given: Arguments) -> None:
+    if shutdown.has_records(Path(folders.state())):
+        from tui.headless import recover
+
+        with contextlib.suppress(OSError):
+            recover.notice(connection, given)
 
 
 def _changes(given: Arguments) -> bool:

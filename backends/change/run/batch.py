@@ -14,6 +14,7 @@ from backends.change.run.bound import Bound
 from backends.change.run.changer import Changer, Prepared, Taken, Tell
 from backends.change.run.journal import Ending
 from backends.change.run.report import ChangeResult
+from backends.change.run.unfinished import Operation
 from backends.change.steps import Compiled, awaited_id
 from backends.change.verbs import verb_of
 from backends.model import Key, Snapshot
@@ -35,11 +36,24 @@ class Batch:
     async def apply(self, tell: Tell, *, taken: Taken | None = None) -> tuple[ChangeResult, ...]:
         """Does them until one fails; what came of each that was begun. One whose answer was lost is looked for when
         the engine is back. Raises as ``Changer.apply`` does."""
+        first = self.parts[0][0]
+        first.refuse()
+        with first.operation(self.whole.plan.title, [prepared for _, prepared in self.parts]) as operation:
+            return await self._apply(self.tracked(operation), tell, taken)
+
+    def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
+        """The parts with changers that keep the record of ``operation``."""
+        return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
+
+    @staticmethod
+    async def _apply(
+        parts: Sequence[tuple[Changer, Prepared]], tell: Tell, taken: Taken | None
+    ) -> tuple[ChangeResult, ...]:
         ends: list[ChangeResult] = []
         made: dict[str, str] = {}
-        for number, (changer, planned) in enumerate(self.parts, 1):
+        for number, (changer, planned) in enumerate(parts, 1):
             prepared = replace(planned, plan=replace(planned.plan, compiled=planned.compiled.with_ids(made)))
-            end = await sent(changer, prepared, counted(tell, number, len(self.parts)), taken)
+            end = await sent(changer, prepared, counted(tell, number, len(parts)), taken)
             ends.append(end)
             if not end.good:
                 break
@@ -101,10 +115,10 @@ async def prepare_all(
             about = "" if names in found[0].sentence else f"{names}: "
             return (replace(found[0], sentence=f"{about}{found[0].sentence}"), *found[1:])
         parts.append((at, found))
-    return Batch(tuple(parts), _whole([found for _, found in parts]))
+    return Batch(tuple(parts), whole_of([found for _, found in parts]))
 
 
-def _whole(parts: Sequence[Prepared]) -> Prepared:
+def whole_of(parts: Sequence[Prepared]) -> Prepared:
     """Joins several plans into one."""
     first, plans = parts[0], [part.plan for part in parts]
     request = Several(parts=tuple(plan.request for plan in plans))

@@ -26,12 +26,14 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.writes import predicted
 from backends.change.request import Request
 from backends.change.run.bound import Bound, BoundEngine, bind, gone, keys_of, meanwhile, named
-from backends.change.run.journal import Ending, Journal, JournalEntry, begun
+from backends.change.run.journal import Ending, Journal, JournalEntry, begun, whereabouts
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.progress import pull
+from backends.change.run.recording import record_of
 from backends.change.run.report import ChangeResult, end_of, subject
 from backends.change.run.send import look_again, send
+from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, is_watched, told, watch_all, watches
 from backends.change.service.convergence import Convergence, Progress
 from backends.change.spec import as_object, nested
@@ -101,6 +103,8 @@ class Changer:
     """Asks every node for its networks and containers before planning."""
     just_seen: Snapshot | None = None
     """Answers of every node from a moment ago, shared by several changes."""
+    tracker: Tracker | None = None
+    """Records what is sent, where that is a part of a change of several steps."""
 
     @property
     def engine(self) -> Engine:
@@ -273,6 +277,12 @@ class Changer:
         )
         return Prepared(found, known, entry, bound)
 
+    def operation(self, title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> Operation:
+        """Keeps the record of a change of several steps, by which it can be finished or undone if we are killed."""
+        swarm, engine = whereabouts(self.cluster.snapshot)
+        record = replace(record_of(title, parts, restores), time=self.now(), swarm=swarm, engine=engine)
+        return Operation(record, folder_of(self.journal))
+
     async def take(self, prepared: Prepared, *, override: bool = False, tell: Tell = lambda _: None) -> Outcome:
         """Sends it once; ``tell`` hears how far a pull is. Raises ``ReadOnly``, and ``OSError`` where the journal
         cannot be written: then nothing was sent. It goes to the objects of the plan, by ID."""
@@ -284,19 +294,25 @@ class Changer:
                 return Outcome(plan.request, OutcomeState.REFUSED, plan.refusal.sentence, hint=hint)
             error = plan.errors[0]
             return Outcome(plan.request, OutcomeState.REFUSED, error.sentence, finding=error, hint=error.instead)
-        outcome = await send(
-            prepared.compiled,
-            BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot, prepared.known),
-            readonly=self.readonly,
-            reconnect=self.engine.connect,
-            clock=self.clock,
-            journal=self.journal,
-            entry=replace(prepared.entry, time=self.now()),  # its question may have stood for long
-            pull=lambda step: pull(self.engine, step, tell),
-        )
+        if self.tracker is None and len(prepared.compiled.writes) > 1:
+            with self.operation(plan.title, (prepared,)) as operation:
+                return await replace(self, tracker=operation.part(0)).take(prepared, override=override, tell=tell)
+        with self.tracker.sending(prepared.compiled) if self.tracker else contextlib.nullcontext():
+            outcome = await send(
+                prepared.compiled,
+                BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot, prepared.known),
+                readonly=self.readonly,
+                reconnect=self.engine.connect,
+                clock=self.clock,
+                journal=self.journal,
+                entry=replace(prepared.entry, time=self.now()),  # its question may have stood for long
+                pull=lambda step: pull(self.engine, step, tell),
+            )
         remember = verb_of(plan.request).remember
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, self.engine, self.surroundings)
+        if self.tracker is not None:
+            self.tracker.sent(outcome)
         return outcome
 
     @property
@@ -320,10 +336,13 @@ class Changer:
         ever for an engine that does not answer. The caller sees to it that what ``watch.wanted`` says is fresh."""
         standings: tuple[Convergence, ...] = ()
         said = ""
+        # Nodes are never hurried: draining several at once would take their services down.
+        hurries = self.tracker is not None and not any(isinstance(goal, NodeWatch) for goal in goals)
+        until = self.tracker.operation.running.hurry if self.tracker is not None and hurries else None
         check = OverwriteCheck(prepared.compiled, outcome, self.engine, lambda: self.cluster.snapshot)
         try:
             async with contextlib.aclosing(
-                watch_all(goals, self.cluster, clock=self.clock, patient=patient)
+                watch_all(goals, self.cluster, clock=self.clock, patient=patient, until=until)
             ) as standing:
                 async for standings in standing:
                     if overwritten := await check.message(final=all(each.progress.ended for each in standings)):
@@ -366,6 +385,8 @@ class Changer:
         found = await look_again(outcome, prepared.compiled, engine, self.engine.connect, self.clock)
         if found.state is OutcomeState.UNKNOWN:
             return None
+        if self.tracker is not None:
+            self.tracker.sent(found)
         goals = self.goals(prepared, found)
         if taken is not None and found.state is OutcomeState.DONE:
             taken(found, goals)

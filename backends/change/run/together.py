@@ -19,6 +19,7 @@ from backends.change.run.changer import Changer, Prepared, Taken, Tell
 from backends.change.run.journal import Ending
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult, subject
+from backends.change.run.unfinished import Operation, Tracker
 from backends.change.run.watch import Goal
 from backends.change.steps import segment
 from backends.change.story import Together
@@ -44,13 +45,20 @@ class AllOrNone(Batch):
         nothing is sent."""
         request = self.whole.plan.request
         assert isinstance(request, Together)
-        begun = self.changer.clock.monotonic()
-        pauses, steps = self.parts[: request.pauses], self.parts[request.pauses :]
-        ends = await _side_by_side(pauses, tell, taken, to_the_end=False)
+        self.changer.refuse()
+        parts = [prepared for _, prepared in self.parts]
+        with self.changer.operation(self.whole.plan.title, parts, request.last) as operation:
+            operation.keep = True  # what could be neither made nor undone
+            return await self._make(request, operation, tell, taken)
+
+    async def _make(self, request: Together, operation: Operation, tell: Tell, taken: Taken) -> ChangeResult:
+        begun, parts = self.changer.clock.monotonic(), self.tracked(operation)
+        pauses, steps = parts[: request.pauses], parts[request.pauses :]
+        ends = await side_by_side(pauses, tell, taken, to_the_end=False)
         now = self.changer.cluster.snapshot
         failed = next((end for end, (_, part) in zip(ends, pauses, strict=False) if not _paused(part, end, now)), None)
         paused = sum(end.outcome.state is not OutcomeState.REFUSED for end in ends)
-        made: list[Prepared] = []
+        made: list[tuple[Prepared, Tracker]] = []
         last: Outcome | None = None
         for number, (changer, prepared) in enumerate(steps if failed is None else (), 1):
             here = counted(tell, number, len(steps))
@@ -58,31 +66,34 @@ class AllOrNone(Batch):
             try:
                 # Another node's engine may stay away for good: what it has made is undone when it can be.
                 end = await sent(changer, prepared, here, taken, waits=changer.node_engine is None)
-                await _forgotten(changer, prepared)
+                await forgotten(changer, prepared)
             except OSError as error:
                 if not made and not paused:
                     raise
-                end = _refused(request, str(error))
+                end = refused(request, str(error))
             last = end.outcome
             if last.done or last.state is OutcomeState.UNKNOWN:
-                made.append(prepared)
+                made.append((prepared, operation.part(len(pauses) + number - 1, undoes=True)))
             if not end.good:
                 failed = replace(end, sentence=f"{_what(prepared)}: {end.sentence}")
                 break
         undone = await self._undo(made, tell, taken) if failed is not None else ""
-        left = await self._put_back(request.last[:paused], tell, taken)
+        # After a failure the same commands undo the pauses.
+        first = 0 if failed is not None else len(parts)
+        trackers = [operation.part(first + number, undoes=failed is not None) for number in range(paused)]
+        left = await self._put_back([*zip(request.last, trackers, strict=False)], tell, taken)
         if failed is not None or last is None:
-            return _refused(request, " ".join(filter(None, (failed.text if failed is not None else "", undone, left))))
+            return refused(request, " ".join(filter(None, (failed.text if failed is not None else "", undone, left))))
         seconds = self.changer.clock.monotonic() - begun
         sentence = f"{request.done} in {max(1, round(seconds))} s"
         if left:
             return ChangeResult(Ending.FAILING, f"{sentence}. {left}", last, seconds)
         return ChangeResult(Ending.DONE, sentence, last, seconds)
 
-    async def _undo(self, made: Sequence[Prepared], tell: Tell, taken: Taken) -> str:
+    async def _undo(self, made: Sequence[tuple[Prepared, Tracker]], tell: Tell, taken: Taken) -> str:
         """Takes back what was made, the last first, and says how that went."""
         undone, left = [], []
-        for prepared in reversed(made):
+        for prepared, tracker in reversed(made):
             back = prepared.plan.undo.request
             if back is None:
                 continue
@@ -91,12 +102,12 @@ class AllOrNone(Batch):
             tell(f"undoing {_what(prepared)}")
             why = ""
             try:
-                part = await self._planned(back)
+                part = await self._planned(back, tracker)
                 if isinstance(part, str):
                     why = part
                 else:
                     end = await sent(*part, tell, taken)
-                    await _forgotten(*part)
+                    await forgotten(*part)
                     why = "" if end.good else end.text
             except OSError as error:
                 why = str(error)
@@ -107,16 +118,16 @@ class AllOrNone(Batch):
         texts = (f"Undone: {listing(undone, 8)}." if undone else "", f"Not undone: {'; '.join(left)}." if left else "")
         return " ".join(filter(None, texts))
 
-    async def _put_back(self, requests: Sequence[Request], tell: Tell, taken: Taken) -> str:
+    async def _put_back(self, requests: Sequence[tuple[Request, Tracker]], tell: Tell, taken: Taken) -> str:
         """Ends the pauses side by side; says which could not be ended."""
-        found = [(request, await self._planned(request)) for request in requests]
+        found = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in found if isinstance(why, str)]
         parts = [(request, part) for request, part in found if not isinstance(part, str)]
-        ends = await _side_by_side([part for _, part in parts], tell, taken, to_the_end=True)
+        ends = await side_by_side([part for _, part in parts], tell, taken, to_the_end=True)
         bad += [(request, end.text) for (request, _), end in zip(parts, ends, strict=True) if not end.good]
         return " ".join(f"{why.rstrip('.')}; {render(request)} puts its ports back." for request, why in bad)
 
-    async def _planned(self, request: Request) -> Part | str:
+    async def _planned(self, request: Request, tracker: Tracker) -> Part | str:
         """Plans a change as soon as the managers answer; says why it cannot be made."""
         await self.changer.answering()
         try:
@@ -124,7 +135,7 @@ class AllOrNone(Batch):
             found = await at.prepare(request, meant=())
         except BackendError as error:
             return str(error)
-        return (at, found) if isinstance(found, Prepared) else said(found[0])
+        return (replace(at, tracker=tracker), found) if isinstance(found, Prepared) else said(found[0])
 
 
 async def prepare_together(
@@ -152,7 +163,7 @@ async def prepare_together(
     return AllOrNone(batch.parts, replace(whole, plan=plan), changer)
 
 
-async def _side_by_side(parts: Sequence[Part], tell: Tell, taken: Taken, *, to_the_end: bool) -> Sequence[ChangeResult]:
+async def side_by_side(parts: Sequence[Part], tell: Tell, taken: Taken, *, to_the_end: bool) -> Sequence[ChangeResult]:
     """Sends them one after the other, and then waits for all. A refusal ends that, unless ``to_the_end``. Raises
     ``OSError`` where the journal cannot be written and nothing was sent."""
     outcomes: list[Outcome] = []
@@ -182,14 +193,14 @@ def _what(prepared: Prepared) -> str:
     return f"{subject(prepared.plan.request)}{f' on {node}' if node else ''}"
 
 
-def _refused(request: Request, sentence: str) -> ChangeResult:
+def refused(request: Request, sentence: str) -> ChangeResult:
     return ChangeResult(Ending.REFUSED, sentence, Outcome(request, OutcomeState.REFUSED, sentence))
 
 
 def _paused(prepared: Prepared, end: ChangeResult, now: Snapshot) -> bool:
     """Tells whether a service has no task from before its pause. New ones need not run: it may have been broken before.
     Tasks of nodes that are down do not count."""
-    if end.good or end.outcome.state is not OutcomeState.DONE:
+    if end.ending is Ending.DONE or end.outcome.state is not OutcomeState.DONE:
         return end.good
     old = {task.id for task in prepared.known.tasks.values()}
     up = {node.id for node in now.nodes.values() if node.state == "ready"}
@@ -198,7 +209,7 @@ def _paused(prepared: Prepared, end: ChangeResult, now: Snapshot) -> bool:
     return not any(not task.is_over and task.node_id in up for task in tasks)
 
 
-async def _forgotten(changer: Changer, prepared: Prepared) -> None:
+async def forgotten(changer: Changer, prepared: Prepared) -> None:
     """Waits until an engine has forgotten a network that was removed: before, it makes none of that name."""
     if not isinstance(prepared.plan.request, NetworkRemove):
         return

@@ -14,6 +14,7 @@ from tui.screens.change.network_prune import open_prune
 from tui.screens.change.newer_image import tell_newer
 from tui.screens.change.node_box import availability_box, removal_box
 from tui.screens.change.prompts import ImagePrompt, ScalePrompt
+from tui.screens.change.recover import offer_recovery
 from tui.screens.change.registry_login import login
 from tui.screens.change.stacks import redeploy, write_compose
 from tui.screens.own_command import run_own
@@ -57,6 +58,8 @@ def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str =
                 screen.hint(screen.page.nothing)
         case "own-command":
             screen.begin(run_own(screen, keys[0], label), label)
+        case "recover":
+            screen.begin(offer_recovery(screen, asked=True), "unfinished changes")
         case "redeploy":
             screen.begin(redeploy(screen, keys[0].id), "the last deploy")
         case "compose":

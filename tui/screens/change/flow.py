@@ -17,6 +17,7 @@ from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Ending, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.change.run.together import AllOrNone, prepare_together
 from backends.change.run.watch import Goal, is_watched, wanted
@@ -186,6 +187,8 @@ class ChangeFlow:
 
     async def _prepare(self, change: _Change) -> Batch | tuple[FlagError, ...]:
         request = change.request
+        if isinstance(request, Recovery):
+            return await prepare_recovery(self.changer, request)
         if isinstance(request, Together):
             return await prepare_together(self.changer, request, meant=change.targets)
         if isinstance(request, Several):

@@ -49,12 +49,15 @@ class Underway:
     def sentences(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
         """(what the engine has or may have, what was not sent and is dropped), a sentence each. ``joining`` are the
         names of machines whose join has no result yet."""
+        from backends.change.run.shutdown import unfinished_titles
+
+        half_done = unfinished_titles()
         sent, dropped = [], [f"{one.line}: not sent, and dropped." for one in self.planned]
         for change in self.sent:
             if change.asking:
                 dropped.append(f"{change.title}: waits for an answer; nothing was sent.")
-            elif change.together and not change.taken:
-                sent.append(f"{change.title}: half done. Quitting leaves it so; the journal undoes each part.")
+            elif change.title in half_done:
+                sent.append(f"{change.title}: half done. The next start offers to finish or undo it.")
             elif change.taken:
                 status = f" ({change.status.rstrip('.')})" if change.status else ""
                 sent.append(

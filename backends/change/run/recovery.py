@@ -1,0 +1,328 @@
+"""Finishes or undoes a change that was interrupted: asks the engine how far it got, and plans the rest."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from itertools import groupby
+from pathlib import Path
+
+from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.cli.surroundings import Surroundings
+from backends.change.diagnostic import Severity, said
+from backends.change.line import parse_line
+from backends.change.request import Request
+from backends.change.run.batch import whole_of
+from backends.change.run.changer import Changer, Prepared, Taken, Tell
+from backends.change.run.journal import Ending
+from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.report import ChangeResult
+from backends.change.run.together import AllOrNone, Part, forgotten, refused, side_by_side
+from backends.change.run.unfinished import (
+    InUse,
+    Operation,
+    Record,
+    State,
+    Step,
+    Tracker,
+    abandoned,
+    digest,
+    folder_of,
+)
+from backends.change.spec import as_object, nested
+from backends.change.steps import segment
+from backends.change.story import Story, Together
+from backends.errors import BackendError, NotFound
+from backends.model import Key, Kind
+from backends.state.wording import listing, plural
+
+#: Seconds that a step waits for the rollouts of the steps before it, and between two looks.
+_ROLLOUT, _LOOKS = 300.0, 0.5
+#: Seconds that the engine has to tell how far a step got.
+_PROBE = 10.0
+#: The state of a container after an action, by the field of its ``State`` that shows it.
+_CONTAINER_STATES = {
+    "start": ("Running", True),
+    "stop": ("Running", False),
+    "pause": ("Paused", True),
+    "unpause": ("Paused", False),
+}
+_INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers", "volumes")
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A command that makes or undoes the steps at these positions."""
+
+    line: str
+    step: Step
+    positions: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Unfinished:
+    """An interrupted change."""
+
+    stored: Record
+    record: Record
+    """With the states that the engine told."""
+
+    @property
+    def summary(self) -> str:
+        """``2 of 5 steps done; not done: …``."""
+        steps = self.record.steps
+        left = listing([*dict.fromkeys(step.what for step in steps if step.state is not State.DONE)], 4)
+        unknown = sum(step.state in (State.SENT, State.UNDOING) for step in steps)
+        count = f"{sum(step.state is State.DONE for step in steps)} of {plural(len(steps), 'step')} done"
+        return f"{count}{f', {unknown} unknown' if unknown else ''}; left: {left}."
+
+    def commands(self, *, undo: bool) -> tuple[list[Command], list[str]]:
+        """(the commands of one way out, in order; what that way cannot do)."""
+        steps = list(enumerate(self.record.steps))
+        if undo:
+            commands = [Command(s.undo, s, (at,)) for at, s in reversed(steps) if s.state is not State.PENDING]
+        else:
+            left = ((at, step) for at, step in steps if step.state is not State.DONE)
+            groups = (list(members) for _, members in groupby(left, lambda pair: pair[1].group))
+            commands = [Command(g[0][1].line, g[0][1], tuple(at for at, _ in g)) for g in groups]
+        return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
+
+    def request(self, *, undo: bool) -> Recovery | str:
+        """One way out as a request, or the reason why it is closed."""
+        commands, impossible = self.commands(undo=undo)
+        if impossible and not undo:
+            return (
+                f"It cannot be finished from here: {listing(impossible)} needs a secret or standard input, which is"
+                " never stored. Undo it, or run the original command again."
+            )
+        if not commands:
+            return f"It cannot be undone: there is no way back from {listing(impossible)}."
+        parts = [parse_line(command.line) for command in commands]
+        if errors := next((part for part in parts if not isinstance(part, Request)), None):
+            return f"Its record has a command that cannot be read: {said(errors[0])}"
+        title = self.record.title
+        know = [f"Cannot be undone: {listing(impossible, 8)}."] if impossible else []
+        if undo and (lost := [c.step.name for c in commands if c.step.collection in ("secrets", "configs")]):
+            know.append(f"The content of {listing(lost, 8)} is lost.")
+        if not undo and any(command.line.startswith("docker stack deploy") for command in commands):
+            know.append("The compose file and its variables are read again, as they are now.")
+        return Recovery(
+            parts=tuple(part for part in parts if isinstance(part, Request)),
+            name="undo" if undo else "finish",
+            story=Story(f"{'Undo' if undo else 'Finish'}: {title}", (), know=tuple(know)),
+            done=f"{title}: {'undone' if undo else 'finished'}",
+            unfinished=self,
+            undo=undo,
+        )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Recovery(Together):
+    """The request to finish or undo an interrupted change."""
+
+    unfinished: Unfinished
+    undo: bool
+
+
+async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path]]:
+    """(interrupted changes of this cluster, records that cannot be read). Removes the records of changes that turn
+    out to be complete, or not begun."""
+    records, unreadable = abandoned(folder_of(changer.journal))
+    changes = []
+    for record in (record for record in records if record.made_in(changer.cluster.snapshot)):
+        states = await asyncio.gather(*(_probed(changer, step) for step in record.steps))
+        change = Unfinished(record, replace(record, steps=tuple(states)))
+        if change.record.half_done:
+            changes.append(change)
+        else:
+            with contextlib.suppress(InUse):
+                discard(changer, change)
+    return changes, unreadable
+
+
+def discard(changer: Changer, change: Unfinished) -> None:
+    """Forgets a change, and leaves the cluster as it is. Raises ``InUse``."""
+    with Operation(change.record, folder_of(changer.journal), resumes=change.stored) as operation:
+        operation.discard()
+
+
+async def _inspect(changer: Changer, step: Step, word: str) -> dict[str, object] | None:
+    """The object of a step by ID or name; ``None`` where there is none. Raises ``BackendError``."""
+    own = step.node in ("", changer.cluster.snapshot.node_id)
+    engine = changer.engine if own else await changer.cluster.engine_at(step.node)
+    tail = {"containers": "/json", "services": "?insertDefaults=false"}.get(step.collection, "")
+    try:
+        return as_object(await engine.call("GET", f"/{step.collection}/{segment(word)}{tail}"))
+    except NotFound:
+        return None
+
+
+async def _probed(changer: Changer, step: Step) -> Step:
+    """The step with the state that the engine tells; unchanged where it cannot."""
+    if step.state not in (State.SENT, State.UNDOING) or step.collection not in _INSPECTED or not step.name:
+        return step
+    # What is created, or created again by an undo, has an ID that was not heard of.
+    by_name = (step.action, step.state) in (("create", State.SENT), ("remove", State.UNDOING))
+    try:
+        async with asyncio.timeout(_PROBE):
+            current = await _inspect(changer, step, step.name if by_name else step.id or step.name)
+    except (BackendError, TimeoutError):
+        return step
+    if step.action in ("create", "remove"):
+        done = (current is None) == (step.action == "remove")
+    elif step.action == "update" and step.collection != "containers" and current is not None:
+        done = digest(current.get("Spec")) != step.before
+    elif step.action in _CONTAINER_STATES:
+        field, value = _CONTAINER_STATES[step.action]
+        done = current is not None and nested(current, "State", field) is value
+    else:
+        return step
+    id = str(current.get("ID") or current.get("Id") or "") if current is not None else ""
+    return replace(step, state=State.DONE if done else State.PENDING, id=id or step.id)
+
+
+async def _plan(changer: Changer, recovery: Recovery, command: Command, request: Request) -> Part | str:
+    """Plans one command for the objects that the change was made to; or says why it cannot be."""
+    step, noun = command.step, command.step.collection.removesuffix("s")
+    creates = step.action == ("remove" if recovery.undo else "create")
+    meant = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
+    try:
+        if recovery.undo and command.line.startswith("docker service rollback"):
+            current = await _inspect(changer, step, step.id)
+            if current is not None and digest(current.get("PreviousSpec")) != step.before:
+                return f"{step.name} was changed again since: a rollback would not restore its earlier version"
+        request = replace(request, node=step.node if step.node in changer.cluster.snapshot.nodes else request.node)
+        at = await changer.at(request)
+        around = _in_folder(at.surroundings, recovery.unfinished.record.folder)
+        prepared = await at.prepare(request, around, meant=meant)
+    except BadCommand as error:
+        return said(error.errors[0])
+    except BackendError as error:
+        return str(error)
+    return (at, prepared) if isinstance(prepared, Prepared) else said(prepared[0])
+
+
+def _in_folder(around: Surroundings, folder: str) -> Surroundings:
+    return replace(around, folder=folder, read_file=lambda path: around.read_file(str(Path(folder, path))))
+
+
+async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering | tuple[FlagError, ...]:
+    """Plans one way out. Only looks. A later command may be impossible until those before it are done: it is shown,
+    and planned again when its turn comes."""
+    commands, _ = recovery.unfinished.commands(undo=recovery.undo)
+    planned = [await _plan(changer, recovery, *pair) for pair in zip(commands, recovery.parts, strict=True)]
+    parts = tuple(part for part in planned if not isinstance(part, str))
+    first = planned[0]
+    if not parts or (isinstance(first, str) and not recovery.undo):
+        return (FlagError(f"{recovery.story.title}: {first}"),)
+    whole, story = whole_of([prepared for _, prepared in parts]), recovery.story
+    later = [
+        f"{command.line} cannot be planned now ({part.rstrip('.')}); it is tried when its turn comes."
+        for command, part in zip(commands, planned, strict=True)
+        if isinstance(part, str)
+    ]
+    plan = replace(
+        whole.plan,
+        title=story.title,
+        main=(
+            f"It was interrupted: {recovery.unfinished.summary}",
+            *(f"{n}. {c.line}" for n, c in enumerate(commands, 1)),
+        ),
+        know=(*story.know, *later, *whole.plan.know),
+        facts=tuple(fact for fact in whole.plan.facts if fact[0] != "undo"),
+        request=recovery,
+        command=" && ".join(command.line for command in commands),
+        findings=tuple(finding for finding in whole.plan.findings if finding.severity is not Severity.ERROR),
+    )
+    return Recovering(parts, replace(whole, plan=plan), changer, tuple(zip(commands, planned, strict=True)))
+
+
+@dataclass(frozen=True, slots=True)
+class Recovering(AllOrNone):
+    """A planned way out. Finishing stops at a failure; undoing goes on, to restore as much as it can."""
+
+    planned: tuple[tuple[Command, Part | str], ...]
+
+    async def make(self, tell: Tell, taken: Taken) -> ChangeResult:
+        recovery = self.whole.plan.request
+        assert isinstance(recovery, Recovery)
+        self.changer.refuse()
+        change, begun = recovery.unfinished, self.changer.clock.monotonic()
+        try:
+            with Operation(change.record, folder_of(self.changer.journal), resumes=change.stored) as operation:
+                failures = await self._send_all(operation, recovery, tell, taken)
+                if not failures:
+                    operation.discard()
+                kept = " It can still be finished or undone." if operation.record.half_done else ""
+        except InUse as error:
+            return refused(recovery, str(error))
+        if failures:
+            return refused(recovery, f"{recovery.story.title}: {' '.join(failures)}{kept}")
+        seconds = self.changer.clock.monotonic() - begun
+        sentence = f"{recovery.done} in {max(1, round(seconds))} s"
+        if impossible := change.commands(undo=recovery.undo)[1]:
+            sentence += f", except: {listing(impossible, 8)}"
+        return ChangeResult(Ending.DONE, sentence, Outcome(recovery, OutcomeState.DONE, sentence), seconds)
+
+    async def _send_all(self, operation: Operation, recovery: Recovery, tell: Tell, taken: Taken) -> list[str]:
+        failures: list[str] = []
+        written: set[str] = set()
+        for wave in _waves([command for command, _ in self.planned]):
+            step = self.planned[wave[0]][0].step
+            if not step.parallel and (step.collection == "networks" or not recovery.undo):
+                await self._rollouts_ended(operation, tell)
+            parts: list[tuple[Command, Part]] = []
+            for number in wave:
+                command, part = self.planned[number]
+                if isinstance(part, str) or part[1].plan.errors or command.step.id in written:
+                    part = await _plan(self.changer, recovery, command, recovery.parts[number])
+                written.update(filter(None, [command.step.id]))
+                if isinstance(part, str):
+                    failures.append(f"{command.line}: {part.rstrip('.')}.")
+                    continue
+                tracker = Tracker(operation, command.positions, recovery.undo)
+                parts.append((command, (replace(part[0], tracker=tracker), part[1])))
+                tell(f"{number + 1} of {len(self.planned)}: {command.line}")
+            ends = await side_by_side([part for _, part in parts], tell, taken, to_the_end=True)
+            for (command, part), end in zip(parts, ends, strict=True):
+                await forgotten(*part)
+                # A service that was broken before must not keep the others from getting their ports back.
+                tolerated = (
+                    step.parallel and wave[-1] + 1 < len(self.planned) and end.outcome.state is OutcomeState.DONE
+                )
+                if not end.good and not tolerated:
+                    failures.append(f"{command.line}: {end.text.rstrip('.')}.")
+            if failures and not recovery.undo:
+                break
+        return failures
+
+    async def _rollouts_ended(self, operation: Operation, tell: Tell) -> None:
+        """Waits for the rollouts that the interrupted process did not see to their end."""
+        clock = self.changer.clock
+        end = clock.monotonic() + _ROLLOUT
+        for step in operation.record.steps:
+            if (step.action, step.collection) != ("update", "services"):
+                continue
+            while clock.monotonic() < end and not operation.running.hurry.is_set():
+                try:
+                    current = await _inspect(self.changer, step, step.id)
+                except BackendError:
+                    return
+                if nested(current, "UpdateStatus", "State") not in ("updating", "rollback_started"):
+                    break
+                tell(f"waiting for the rollout of {step.name}")
+                await clock.sleep(_LOOKS)
+
+
+def _waves(commands: Sequence[Command]) -> list[list[int]]:
+    """Positions of the commands that are sent together: pauses or restores of different services."""
+    waves: list[list[int]] = []
+    for number, command in enumerate(commands):
+        last = [commands[at].step for at in waves[-1]] if waves else []
+        if last and command.step.parallel and last[0].parallel and all(step.id != command.step.id for step in last):
+            waves[-1].append(number)
+        else:
+            waves.append([number])
+    return waves

@@ -1,0 +1,259 @@
+"""Records of changes of several steps, so that one that was interrupted can be finished or undone later.
+
+A record is a file that only the user can read. It has commands as the journal has them, without secrets, and never a
+request body. The process that makes the change holds a lock beside it, which the kernel releases when that dies.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from hashlib import blake2b
+from pathlib import Path
+from typing import Self
+
+import msgspec
+
+from backends import folders
+from backends.api import Json
+from backends.change.run.journal import Journal, whereabouts
+from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.shutdown import FOLDER, Running, running
+from backends.change.steps import Compiled
+from backends.model import Snapshot
+
+FORMAT = 1
+
+
+class State(StrEnum):
+    """How far a step is."""
+
+    PENDING = "pending"
+    SENT = "sent"
+    """Only the engine knows whether it was done."""
+    DONE = "done"
+    UNDOING = "undoing"
+    """Only the engine knows whether it was undone."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Step:
+    """One write of a change."""
+
+    part: int
+    """Number of the command that sends it."""
+    what: str
+    """``update service web``."""
+    line: str
+    """The command that makes it, and the later steps of its ``group``; empty where none can be stored."""
+    group: int
+    undo: str = ""
+    """The command that takes it back; empty where there is none."""
+    node: str = ""
+    """ID of the node whose engine does it; empty is any manager."""
+    action: str = ""
+    """``create``, ``remove``, ``update``, ``stop`` and so on."""
+    collection: str = ""
+    """``services``, ``networks`` and so on."""
+    name: str = ""
+    id: str = ""
+    """ID of its object, once that is known."""
+    before: str = ""
+    """Digest of the spec that an update replaces."""
+    parallel: bool = False
+    """It is sent together with its neighbours of the same kind."""
+    state: State = State.PENDING
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Record:
+    """A change of several steps."""
+
+    format: int = FORMAT
+    id: str
+    title: str
+    time: float = 0.0
+    """Its start, in seconds since the epoch."""
+    swarm: str = ""
+    engine: str = ""
+    folder: str
+    """The working directory, for relative paths in its commands."""
+    steps: tuple[Step, ...]
+
+    def made_in(self, known: Snapshot) -> bool:
+        """Tells whether it was made in the swarm, or on the plain engine, of ``known``."""
+        swarm, engine = whereabouts(known)
+        return self.swarm == swarm if self.swarm else bool(engine) and self.engine == engine
+
+    @property
+    def half_done(self) -> bool:
+        """False where all steps are done, or none."""
+        return {step.state for step in self.steps} not in ({State.DONE}, {State.PENDING})
+
+
+def digest(spec: Json) -> str:
+    """Long enough to tell that a spec is another one, and too short to tell what it was."""
+    return blake2b(json.dumps(spec, sort_keys=True).encode(), digest_size=4).hexdigest()
+
+
+def folder_of(journal: Journal) -> Path | None:
+    """The folder of the records; ``None`` where the journal is only in memory."""
+    return journal.path.parent / FOLDER if journal.path is not None else None
+
+
+def abandoned(folder: Path | None) -> tuple[list[Record], list[Path]]:
+    """(records that no live process works on, oldest first; files that this version cannot read)."""
+    records, unreadable = [], []
+    for path in sorted(folder.glob("*.json")) if folder is not None else ():
+        try:
+            os.close(_lock(path, fcntl.LOCK_SH))
+        except OSError:
+            continue  # in use, or there is no way to tell
+        try:
+            records.append(read(path))
+        except FileNotFoundError:
+            _remove(path)  # it has just ended
+        except (OSError, ValueError, msgspec.MsgspecError):
+            unreadable.append(path)
+    return sorted(records, key=lambda record: record.time), unreadable
+
+
+def read(path: Path) -> Record:
+    """Raises ``OSError``, ``ValueError`` or ``MsgspecError``."""
+    with path.open("rb") as file:
+        record = msgspec.json.decode(file.read(), type=Record)
+        if os.fstat(file.fileno()).st_uid != os.geteuid():
+            raise ValueError("it belongs to another user")
+    if record.format != FORMAT or record.id != path.stem or not record.steps:
+        raise ValueError("unknown format")
+    return record
+
+
+def _lock(path: Path, mode: int) -> int:
+    descriptor = os.open(path.with_suffix(".lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
+    try:
+        fcntl.flock(descriptor, mode | fcntl.LOCK_NB)
+    except OSError:
+        os.close(descriptor)
+        raise
+    return descriptor
+
+
+def _remove(path: Path) -> None:
+    with contextlib.suppress(OSError):
+        path.unlink(missing_ok=True)
+        path.with_suffix(".lock").unlink(missing_ok=True)
+
+
+class InUse(Exception):
+    """Another process works on a record, or has done so since it was read."""
+
+
+class Operation:
+    """Keeps the record of a change while this process makes it, as a context manager.
+
+    The record stays where the change is left half done and nobody was told. A record that cannot be written does not
+    stop the change: the journal, in the same folder, asks about that."""
+
+    def __init__(self, record: Record, folder: Path | None, *, resumes: Record | None = None) -> None:
+        """``resumes`` is the stored record that it takes over; entering raises ``InUse`` where that is not possible."""
+        self.record, self._resumes = record, resumes
+        self._path = folder / f"{record.id}.json" if folder is not None else None
+        self._descriptor: int | None = None
+        self.running = Running(record.title)
+        self.keep = resumes is not None
+        """Keeps the record of a half-done change, although that came to an end."""
+
+    def __enter__(self) -> Self:
+        if self._path is not None:
+            try:
+                self._path.parent.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                self._path.parent.mkdir(mode=0o700, exist_ok=True)
+                self._descriptor = _lock(self._path, fcntl.LOCK_EX)
+                if self._resumes is not None and read(self._path) != self._resumes:
+                    raise ValueError("it has changed")
+            except (OSError, ValueError, msgspec.MsgspecError) as error:
+                self._unlock()
+                if self._resumes is not None:
+                    raise InUse("Another dnet-tui has taken it over; nothing was sent.") from error
+        running.add(self.running)
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if not (self.record.half_done and (kind is not None or self.keep or self.running.signalled)):
+            self.discard()
+        self._unlock()
+        self.running.finished.set()
+        running.discard(self.running)
+
+    def discard(self) -> None:
+        """Removes the record."""
+        if self._path is not None and self._descriptor is not None:
+            _remove(self._path)
+            self._path = None
+
+    def _unlock(self) -> None:
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+            self._descriptor = None
+
+    def part(self, number: int, *, undoes: bool = False) -> Tracker:
+        """The tracker for the command that makes a part, or undoes it."""
+        return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
+
+    def update(self, changed: dict[int, Step]) -> None:
+        """Replaces steps by their position, and stores the record."""
+        steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
+        self.record = replace(self.record, steps=steps)
+        if all(step.state is State.DONE for step in steps):
+            self.discard()
+            self.running.finished.set()
+        elif self._path is not None and self._descriptor is not None:
+            with contextlib.suppress(OSError):
+                folders.keep(self._path, msgspec.json.encode(self.record).decode())
+
+
+@dataclass(frozen=True, slots=True)
+class Tracker:
+    """Records what one command does to some steps of an operation."""
+
+    operation: Operation
+    positions: Sequence[int]
+    undoes: bool = False
+
+    @contextlib.contextmanager
+    def sending(self, compiled: Compiled) -> Iterator[None]:
+        """Around the sending; an ``OSError`` of the journal means that nothing was sent."""
+        before = self._steps
+        specs = {} if self.undoes else {target.id: digest(target.before) for target in compiled.targets}
+        state = State.UNDOING if self.undoes else State.SENT
+        self.operation.update(
+            {at: replace(step, state=state, before=specs.get(step.id, step.before)) for at, step in before.items()}
+        )
+        try:
+            yield
+        except OSError:
+            self.operation.update(before)
+            raise
+
+    def sent(self, outcome: Outcome) -> None:
+        """Records the outcome. Of a command that was partly done, or not answered, the engine is asked later."""
+        if outcome.state is OutcomeState.UNKNOWN:
+            self.operation.keep = True
+            return
+        done = outcome.state is OutcomeState.DONE
+        if done or not outcome.done:
+            state = State.DONE if done is not self.undoes else State.PENDING
+            created = outcome.ids[0] if len(outcome.ids) == len(self.positions) == 1 else ""
+            self.operation.update(
+                {at: replace(step, state=state, id=created or step.id) for at, step in self._steps.items()}
+            )
+
+    @property
+    def _steps(self) -> dict[int, Step]:
+        return {at: self.operation.record.steps[at] for at in self.positions}

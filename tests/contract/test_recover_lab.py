@@ -1,0 +1,120 @@
+"""On a real swarm: ``dnet-tui do`` gets a real signal in the middle of a stack deploy."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import pty
+import signal
+import sys
+import tempfile
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from tests.lab.images import BOX
+from tests.lab.lab import Lab
+
+pytestmark = pytest.mark.lab
+ROOT = Path(__file__).parents[2]
+
+
+class Deploy:
+    """A deploy of three services through a proxy that holds the request for the second one."""
+
+    def __init__(self, lab: Lab, folder: Path) -> None:
+        self.lab, self.folder, self.socket = lab, folder, folder / "proxy.sock"
+        self.held, self.release, self._creates = asyncio.Event(), asyncio.Event(), 0
+        self.drop = False
+        service = {"image": BOX, "environment": {"DB": "hunter2"}, "deploy": {"replicas": 0}}
+        (folder / "s.yml").write_text(json.dumps({"version": "3.8", "services": dict.fromkeys("abc", service)}))
+
+    async def relay(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        responses, requests = await asyncio.open_unix_connection(str(self.lab.manager.socket))
+        await asyncio.gather(self._copy(reader, requests), self._copy(responses, writer))
+
+    async def _copy(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            while data := await reader.read(65536):
+                if data.startswith(b"POST ") and b"/services/create" in data:
+                    self._creates += 1
+                    if self._creates == 2:
+                        self.held.set()
+                        await self.release.wait()
+                        if self.drop:
+                            return
+                writer.write(data)
+
+    async def start(self, *words: str, output: int, cwd: Path) -> asyncio.subprocess.Process:
+        environ = {**os.environ, "XDG_STATE_HOME": str(self.folder), "PYTHONPATH": str(ROOT)}
+        command = (sys.executable, "-m", "dnet_tui", "-H", f"unix://{self.socket}", *words)
+        return await asyncio.create_subprocess_exec(
+            *command, stdin=asyncio.subprocess.DEVNULL, stdout=output, stderr=output, env=environ, cwd=cwd
+        )
+
+    async def begin(self, output: int) -> asyncio.subprocess.Process:
+        line = "do --yes -- docker stack deploy --resolve-image never -c s.yml half"
+        process = await self.start(*line.split(), output=output, cwd=self.folder)
+        await asyncio.wait_for(self.held.wait(), 60)
+        return process
+
+    async def run(self, *words: str) -> tuple[int | None, str]:
+        process = await self.start(*words, output=asyncio.subprocess.PIPE, cwd=Path("/"))
+        output = await asyncio.wait_for(process.communicate(), 90)
+        return process.returncode, b"".join(output).decode()
+
+    @property
+    def services(self) -> list[str]:
+        return self.lab.manager.docker("service", "ls", "-f", "name=half_", "--format", "{{.Name}}").split()
+
+    @property
+    def records(self) -> list[Path]:
+        return list((self.folder / "dnet-tui" / "unfinished").glob("*.json"))
+
+
+@pytest.fixture
+async def deploy(lab: Lab) -> AsyncIterator[Deploy]:
+    with tempfile.TemporaryDirectory(prefix="recover") as folder:  # short enough for a socket
+        deploy = Deploy(lab, Path(folder))
+        server = await asyncio.start_unix_server(deploy.relay, deploy.socket)
+        try:
+            yield deploy
+        finally:
+            deploy.release.set()
+            server.close()
+            with contextlib.suppress(Exception):
+                lab.manager.docker("stack", "rm", "half")
+
+
+async def test_a_deploy_finishes_after_its_terminal_has_gone(deploy: Deploy) -> None:
+    master, terminal = pty.openpty()
+    process = await deploy.begin(terminal)
+    os.close(terminal)
+    os.close(master)
+    process.send_signal(signal.SIGHUP)
+    process.send_signal(signal.SIGTERM)
+    deploy.release.set()
+    assert await asyncio.wait_for(process.wait(), 90) in (128 + signal.SIGHUP, 128 + signal.SIGTERM)
+    assert deploy.services == ["half_a", "half_b", "half_c"]
+    assert not deploy.records
+
+
+@pytest.mark.parametrize(("way", "services"), [("finish", ["half_a", "half_b", "half_c"]), ("undo", [])])
+async def test_a_killed_deploy_is_finished_or_undone(deploy: Deploy, way: str, services: list[str]) -> None:
+    process = await deploy.begin(asyncio.subprocess.DEVNULL)
+    process.kill()
+    await process.wait()
+    deploy.drop = True
+    deploy.release.set()
+    assert deploy.services == ["half_a"]
+    assert "hunter2" not in deploy.records[0].read_text()
+    if way == "undo":
+        assert "was interrupted and may be half done; dnet-tui recover" in (await deploy.run("services"))[1]
+    code, output = await deploy.run("recover", way, "--yes")
+    assert code == 0, output
+    assert deploy.services == services
+    assert ("half_default" in deploy.lab.manager.docker("network", "ls")) is bool(services)
+    assert not deploy.records

@@ -1,0 +1,105 @@
+"""Offers the ways out of a change that was interrupted. Each opens its plan, or a question."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from backends import folders
+from backends.change.run.recovery import Unfinished, discard, find_unfinished
+from backends.change.run.unfinished import InUse
+from backends.model import LinkState
+from backends.state.wording import duration
+from tui.screens.prompt import Asked
+from tui.screens.protocol import ScreenUi
+from tui.screens.yes_no import YesNo
+from tui.text.fit import wrap
+from tui.text.span import Line
+
+#: Seconds between two looks at whether the engine has answered.
+_LOOKS = 0.5
+
+
+async def offer_recovery(screen: ScreenUi, *, asked: bool) -> None:
+    """Offers the interrupted changes of this cluster, the newest first. Unless ``asked``, it says nothing of none."""
+    session, flow = screen.session, screen.change_flow
+    while (known := session.cluster.snapshot).link.state is not LinkState.LIVE or known.engine is None:
+        if asked or screen.session is not session:
+            screen.hint("the engine does not answer" if asked else "")
+            return
+        await asyncio.sleep(_LOOKS)
+    changes, unreadable = await find_unfinished(flow.changer)
+    if screen.session is not session:
+        return
+    if unreadable:
+        path = folders.short(str(unreadable[0]))
+        screen.say(f"{path} is damaged, or was written by another user or a newer dnet-tui.", bad=True)
+    elif asked and not changes:
+        screen.hint("no change is unfinished")
+    if changes and session.readonly:
+        screen.toast.add(f"{changes[-1].record.title} is half done; a session that is not read-only can recover it.")
+    elif changes:
+        screen.asking.offer(WaysOut(screen, changes))
+
+
+class WaysOut(Asked):
+    """``f`` and ``u`` open a plan; nothing is sent from here."""
+
+    def __init__(self, screen: ScreenUi, changes: Sequence[Unfinished]) -> None:
+        self._screen, self._changes, self._at = screen, changes, len(changes) - 1
+        self._flow = screen.change_flow
+
+    @property
+    def _change(self) -> Unfinished:
+        return self._changes[self._at]
+
+    def title(self) -> str:
+        return f"Unfinished: {self._change.record.title}"
+
+    def right(self) -> str:
+        return f"{len(self._changes) - self._at} of {len(self._changes)}" if len(self._changes) > 1 else ""
+
+    def rows(self, cells: int) -> Sequence[Line]:
+        age = duration(max(1.0, self._screen.session.clock() - self._change.record.time))
+        text = f"Begun {age} ago, and interrupted: {self._change.summary}"
+        return [
+            *(((row, ""),) for row in wrap(text, cells, limit=4)),
+            (("Both ways show their plan first. :recover asks again.", "muted"),),
+        ]
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        others = (("tab", "next"),) if len(self._changes) > 1 else ()
+        return (("f", "finishes"), ("u", "undoes"), ("d", "discards"), *others)
+
+    def escapes(self) -> str:
+        return "later"
+
+    def press(self, key: str, character: str | None) -> None:
+        screen = self._screen
+        if key == "tab":
+            self._at = (self._at - 1) % len(self._changes)
+        elif key == "n":
+            screen.prompt_pane.close()
+        elif key in ("f", "u"):
+            request = self._change.request(undo=key == "u")
+            if isinstance(request, str):
+                screen.say(request, bad=True)
+            else:
+                screen.prompt_pane.close()
+                self._flow.request(request, ())
+        elif key == "d":
+            sentence = "The cluster stays as it is, half changed, and this is not offered again."
+            title = f"Discard the record of {self._change.record.title}?"
+            screen.prompt_pane.open(YesNo(screen, title, (sentence,), "discards it", self._discard))
+        else:
+            # Whoever types another key means something else, and an "f" or a "d" may follow.
+            screen.hearing.interrupt()
+            screen.hint("f finishes, u undoes, esc leaves it for later")
+
+    def _discard(self, yes: bool) -> None:
+        try:
+            if yes:
+                discard(self._flow.changer, self._change)
+                self._screen.say("Discarded; the cluster stays as it is")
+        except InUse as error:
+            self._screen.say(str(error), bad=True)
