@@ -371,7 +371,8 @@ class _InPlace:
         with tempfile.NamedTemporaryFile(prefix=f"{posixpath.basename(self.path)[:50]}.", delete=False) as old:
             keep = False
             try:
-                await self._read(lambda data: (shutil.copyfileobj(data, old), old.flush()))
+                await self._read(lambda data: shutil.copyfileobj(data, old))
+                old.flush()
                 with item.open() as source:
                     keep = True
                     outcome = f"{self.path} may be damaged; its old contents are saved in {old.name} on this machine."
