@@ -189,13 +189,18 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     """All tags of an image, which is gone with the last one; of one that containers have, those that none was made
     from."""
     from backends.change.cli.image_reference import with_tag
+    from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
+    from backends.change.network.users import seen_from
 
     tags: Sequence[str] = getattr(get(snapshot, key), "tags", ())
     boxes = relations(snapshot).users(key).containers
     held = {with_tag(short_image(box.image)) for box in boxes}
     # A container whose tag has moved on knows the ID alone: one name stays for it.
     kept = held.intersection(tags) or set(tags[:1] if boxes else ())
-    return [tag for tag in tags if tag not in kept] or tags
+    going = [tag for tag in tags if tag not in kept] or tags
+    # The containerd store removes app:1@sha256:… together with app:1.
+    refused = image_removal(going, seen_from(snapshot, key.id.partition("/")[0])).refused if len(going) > 1 else {}
+    return [tag for tag in going if refused.get(tag) != NO_SUCH_IMAGE]
 
 
 def name_in_line(snapshot: Snapshot, key: Key) -> str:

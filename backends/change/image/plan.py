@@ -15,6 +15,8 @@ from backends.change.image.removal import (
     image_removal,
     own_images,
     pull_reference,
+    repository,
+    uses_containerd,
 )
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
@@ -43,6 +45,10 @@ def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> S
 def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Undo:
     if request.options.flag("all-tags") or find_image(snapshot, request.name) is not None:
         return Undo(note="none: it was there before, maybe with other content")
+    # The pull may only give a name to an image that came by digest, and the last name takes the image with it.
+    pinned = (image for image in own_images(snapshot) if all("@" in name for name in image.tags))
+    if any(repository(digest) == repository(with_tag(request.name)) for image in pinned for digest in image.digests):
+        return Undo(note="none: the image may have been there before, by its digest")
     return Undo(ImageRemove(names=(with_tag(request.name),)))
 
 
@@ -58,9 +64,17 @@ def tag(request: ImageTag, snapshot: Snapshot, compiled: Compiled | None) -> Sto
 
 def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
     before = find_image(snapshot, request.target)
+    source = find_image(snapshot, request.source)
+    if before is None and source is not None and all("@" in name for name in source.tags):
+        return Undo(note="none: removing its only tag could remove the image")
     if before is None:
         return Undo(ImageRemove(names=(with_tag(request.target),)))
     return Undo(ImageTag(source=before.image_id, target=with_tag(request.target)))
+
+
+def _variants(request: ImageRemove, snapshot: Snapshot) -> str:
+    """The platforms whose content alone is removed. The classic store has one per image, and removes it whole."""
+    return listing(request.platforms) if uses_containerd(snapshot) else ""
 
 
 def _removal(request: ImageRemove, snapshot: Snapshot) -> ImageRemoval:
@@ -94,7 +108,11 @@ def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
 
 def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     title = f"Remove image {listing(request.names)}{on_node(snapshot)}"
-    removal, lines = _removal(request, snapshot), []
+    if variants := _variants(request, snapshot):
+        line = f"Removes the content for {variants}, also from other images that share it. The names stay."
+        return Story(title, (line, "Containers of that platform cannot be created until it is pulled again."))
+    removal = _removal(request, snapshot)
+    lines = [f"Nothing is removed unless the image is for {request.platforms[0]}."] if request.platforms else []
     for image in _losing_names(removal, snapshot):
         lost = listing([name for name in image.tags if name in removal.untagged]) or image.name
         if reason := removal.kept.get(image.image_id):
@@ -124,6 +142,8 @@ def _no_registry(image: Image) -> str:
 
 
 def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
+    if _variants(request, snapshot):
+        return Undo(note="none: each platform has to be pulled or built again")
     removal = _removal(request, snapshot)
     staying = _losing_names(removal, snapshot)
     deleted = [image for image in removal.deleted if image.id in snapshot.images]
@@ -145,6 +165,13 @@ def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) ->
 
 def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     force = request.options.flag("force")
+    variants = _variants(request, snapshot)
+    if variants and not force:
+        yield error("The content would be removed from all images that have this variant.", "platform", "add --force")
+    elif not variants and len(request.platforms) > 1:
+        yield error("multiple platforms are not supported by the classic image store", "platform", "give one")
+    if variants:
+        return
     forced = image_removal(request.names, snapshot, force=True)
     for text, reason in _removal(request, snapshot).refused.items():
         if reason == NO_SUCH_IMAGE:
@@ -169,5 +196,9 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    lines = ("What no build uses goes; :df shows how much that is. The next build is slow.",)
-    return Story(f"Remove unused build cache{on_node(snapshot)}", lines)
+    lines = ["What no build uses goes; :df shows how much that is. The next build is slow."]
+    if keep := request.options.text("keep-storage"):
+        lines.append(f"It stops when the cache is down to {keep}.")
+    if {"label", "label!"} & request.filters.keys():
+        lines.append("The engine ignores label filters here: build cache has no labels.")
+    return Story(f"Remove unused build cache{on_node(snapshot)}", tuple(lines))

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
+from urllib.parse import urlencode
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section
 from backends.change.cli.image_reference import name_and_tag, reference_error
+from backends.change.cli.platforms import platform_json
 from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.pruning import PRUNE, Prune, PruneFilter, prune_query
 from backends.change.request import ManyNamed, OneNamed, Request
@@ -45,8 +47,21 @@ class ImageRemove(ManyNamed):
         (
             Flag("force", types.BOOL, "Force removal of the image", Section.SENDING, short="f"),
             Flag("no-prune", types.BOOL, "Do not delete untagged parents", Section.BASIC),
+            Flag(
+                "platform",
+                types.STRINGS,
+                "Remove only the given platform variant (linux/amd64)",
+                Section.BASIC,
+                repeatable=True,
+                since="1.50",
+            ),
         )
     )
+
+    @property
+    def platforms(self) -> list[str]:
+        """The values of ``--platform``."""
+        return [platform for text in self.options.values("platform") for platform in types.STRINGS.parse(text)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,12 +115,13 @@ def _bare(text: str) -> str:
 
 
 async def remove(request: ImageRemove, recorder: Recorder, around: Surroundings) -> None:
-    given = {"force": "1"} if request.options.flag("force") else {}
-    given |= {"noprune": "1"} if request.options.flag("no-prune") else {}
+    given = [(name, "1") for name, flag in (("force", "force"), ("noprune", "no-prune")) if request.options.flag(flag)]
+    given += [("platforms", value) for value in dict.fromkeys(map(platform_json, request.platforms))]
+    tail = f"?{urlencode(given)}" if given else ""
     for name in request.names:
         if not name.strip():
             raise refuse("invalid image name or ID: value is empty", "IMAGE", "the name of an image")
-        recorder.write("DELETE", f"/images/{image_segments(name)}{query(**given)}")
+        recorder.write("DELETE", f"/images/{image_segments(name)}{tail}")
 
 
 async def tag(request: ImageTag, recorder: Recorder, around: Surroundings) -> None:

@@ -43,7 +43,7 @@ def flags_in_help(cli: Path, verb: AnyVerb, folder: Path) -> list[str]:
 def test_every_flag_in_the_help_is_accepted(verb: AnyVerb) -> None:
     flags = (*verb.table.values(), *verb.table.ignored.values())
     ours = {f"{'-' + f.short if f.short else ''} --{f.name}{'' if f.is_bool else '='}".strip() for f in flags}
-    assert set(HELP[verb.name]) - ours <= ({"--platform="} if verb.name == "image rm" else set())
+    assert set(HELP[verb.name]) <= ours
 
 
 def test_the_recorded_help_is_that_of_the_cli(tmp_path: Path) -> None:

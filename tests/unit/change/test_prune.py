@@ -7,6 +7,7 @@ import json
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 import pytest
 from msgspec.structs import replace as changed
@@ -19,13 +20,14 @@ from backends.change.plan import Plan, plan, preview
 from backends.change.pruning import default_matcher
 from backends.change.run.identity import Identities
 from backends.errors import ApiError, TimedOut
-from backends.model import Container, ContainerMount, Image, Kind, Network, Service, Snapshot, Volume
+from backends.model import Container, ContainerMount, Image, Key, Kind, Network, Service, Snapshot, Volume
 from backends.model.swarm import ClockOffset
 from backends.wire import storage
 from tests.unit.change.planned import planned, request_of, undo_line
 from tests.unit.change.scripted import Scripted
 from tests.unit.change.support import StandIn
 from tests.unit.change.world import NOW, by_id, world
+from tui.actions.changing import removal_lines
 
 A, B, C, D = (f"sha256:{letter * 64}" for letter in "abcd")
 
@@ -244,3 +246,29 @@ async def test_a_name_is_checked_again_before_it_is_removed(path: str, current: 
     else:
         await Identities(engine, snapshot).delete(path)
     assert len(engine.sent) == (0 if problem else 1)
+
+
+def test_a_row_with_a_tag_and_its_pinned_twin_is_removed_once() -> None:
+    stored = image(A, "app:1", f"app:1@{A}")
+    assert removal_lines([Key(Kind.IMAGE, stored.id)], node_with(stored, containerd_store=True)) == (
+        "docker image rm app:1",
+    )
+
+
+def test_no_undo_removes_an_image_that_was_there_before() -> None:
+    snapshot = node_with(image(A), image(B, digests=(f"app@{C}",)))
+    assert not undo_line(planned(f"tag {A} rescued:1", snapshot))
+    assert not undo_line(planned("pull app:1", snapshot))
+
+
+def test_rmi_of_a_platform_keeps_the_names() -> None:
+    snapshot = node_with(image(A, "app:1"), containerd_store=True)
+    found = planned("rmi -f --platform linux/aarch64/8,armel app:1", snapshot)
+    assert [unquote(path) for path in deletes(found)] == [
+        'app:1?force=1&platforms={"architecture":"arm64","os":"linux","variant":"v8"}'
+        '&platforms={"architecture":"arm","os":"linux","variant":"v6"}'
+    ]
+    assert "The names stay." in found.sentence
+    assert not found.errors
+    assert planned("rmi --platform linux/amd64 app:1", snapshot).errors[0].instead == "add --force"
+    assert planned("rmi --platform linux/amd64,linux/arm app:1", node_with(image(A, "app:1"))).errors

@@ -1,0 +1,41 @@
+"""Platforms as the docker CLI reads them: ``linux/arm64/v8``."""
+
+from __future__ import annotations
+
+import json
+import platform
+import re
+
+from backends.change.cli.flag_error import refuse
+
+_PART = re.compile(r"[a-z0-9_.-]+")
+_SYSTEMS = ("linux", "windows", "darwin", "freebsd")
+_ARCHITECTURES = ("386", "amd64", "arm", "arm64", "loong64", "mips64le", "ppc64", "ppc64le", "riscv64", "s390x", "wasm")
+#: Other names of architectures, each with the variant that it implies.
+_ALIASES = {
+    "i386": ("386", ""),
+    "x86_64": ("amd64", ""),
+    "x86-64": ("amd64", ""),
+    "aarch64": ("arm64", ""),
+    "armhf": ("arm", "v7"),
+    "armel": ("arm", "v6"),
+}
+
+
+def platform_json(text: str) -> str:
+    """The platform as the API takes it in a query. Raises ``BadCommand``."""
+    parts = text.lower().split("/")
+    if len(parts) == 1:
+        parts = [parts[0], platform.machine()] if parts[0] in _SYSTEMS else ["linux", parts[0]]
+        readable = parts[1] in (*_ARCHITECTURES, *_ALIASES) or text.lower() in _SYSTEMS
+    else:
+        readable = len(parts) <= 3 and all(map(_PART.fullmatch, parts))
+    if not readable:
+        raise refuse(f'"{text}": cannot parse platform specifier', "platform", "such as linux/amd64 or linux/arm/v7")
+    architecture, variant = _ALIASES.get(parts[1], (parts[1], ""))
+    if len(parts) == 3:
+        variant = variant or (f"v{parts[2]}" if parts[2].isdigit() and architecture.startswith("arm") else parts[2])
+    if architecture == "386" or (architecture, variant) == ("amd64", "v1") or (len(parts) == 2 and variant == "v7"):
+        variant = ""
+    fields = {"architecture": architecture, "os": parts[0], **({"variant": variant} if variant else {})}
+    return json.dumps(fields, separators=(",", ":"))
