@@ -1,0 +1,248 @@
+"""Prunes and ``rmi`` against the real docker CLI, in both image stores. ``DNET_PRUNE_ROUNDS`` makes it longer."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import random
+import subprocess
+import time
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote, unquote, urlencode
+
+import pytest
+
+from backends.api import Interest
+from backends.change.cli.surroundings import Surroundings
+from backends.change.image.removal import image_removal
+from backends.change.line import parse_line
+from backends.change.request import Request
+from backends.change.run.changer import Changer, Prepared
+from backends.change.run.journal import Journal
+from backends.change.run.outcome import OutcomeState
+from backends.cluster import EngineCluster
+from tests.contract.conftest import connectable
+from tests.lab.lab import Lab
+from tests.lab.node import LabNode
+
+pytestmark = pytest.mark.lab
+
+ROUNDS = int(os.environ.get("DNET_PRUNE_ROUNDS", "4"))
+#: Every object of these tests has this label, and every prune asks for it.
+MARK = "prune-test"
+LABELS = ({}, {"keep": ""}, {"tier": "db"}, {"tier": "web", "keep": "1"})
+FILTERS = (
+    *("label=keep", "label!=keep", "label=tier=db", "label!=tier=db", "label!=tier", "LABEL!=keep", "label!=tier!=db"),
+    *("until=1h", "until=-1h", "until=2001-02-03", "until=2999-01-01T10Z", "until=0", "until=99999999999.5"),
+    *("until=7d", "lable=keep", "name=x", "=x", "dangling=true", "dangling=false", "all=1", "all=no"),
+)
+DEFAULT_FILTERS: tuple[list[str], ...] = ([], [], ["label!=keep"], ["label=tier"], ["until=1h"], ["nonsense"])
+
+
+class Bench:
+    """One engine of the lab, objects on it, and a changer for it."""
+
+    def __init__(self, node: LabNode, changer: Changer, config: Path) -> None:
+        self.node, self.changer, self.config = node, changer, config
+        self.random = random.Random(34)
+        self._count = 0
+
+    def api(self, method: str, path: str, body: object = None, **params: str) -> Any:
+        return self.node.api(method, f"{path}?{urlencode(params)}", body)
+
+    def listed(self, path: str) -> Any:
+        return self.api("GET", path, all="1", filters=json.dumps({"label": [MARK]}))
+
+    def inventory(self, noun: str) -> set[str]:
+        """IDs, and the names of volumes and images."""
+        if noun == "volume":
+            return {volume["Name"] for volume in self.listed("/volumes")["Volumes"] or ()}
+        items = self.listed("/networks" if noun == "network" else f"/{noun}s/json")
+        return {name for item in items for name in (item["Id"], *(item.get("RepoTags") or ()))} - {"<none>:<none>"}
+
+    def name(self) -> str:
+        self._count += 1
+        return f"{MARK}-{self._count}"
+
+    def labels(self) -> dict[str, str]:
+        return {MARK: "", **self.random.choice(LABELS)}
+
+    def container(self, image: str = "lab/box:1", **host: object) -> str:
+        body = {"Image": image, "Cmd": ["sleep", "600"], "Labels": self.labels()}
+        return str(
+            self.api("POST", "/containers/create", {**body, "HostConfig": {"NetworkMode": "none", **host}})["Id"]
+        )
+
+    def image(self, base: str = "lab/box:1", *names: str) -> str:
+        container = self.container(base)
+        image = str(self.api("POST", "/commit", {}, container=container, comment=self.name())["Id"])
+        self.api("DELETE", f"/containers/{container}")
+        for name in names:
+            self.api("POST", f"/images/{image}/tag", repo=name.partition(":")[0], tag=name.partition(":")[2])
+        return image
+
+    def add(self, noun: str, *, unused: bool = False) -> None:
+        """Creates one object at random; ``unused`` takes the first of each choice, which a prune removes."""
+        name = self.name()
+
+        def choose(choices: Sequence[Any]) -> Any:
+            return choices[0] if unused else self.random.choice(choices)
+
+        if noun == "container":
+            container = self.container()
+            for action in choose(((), (), (), ("start",), ("start", "kill"))):
+                self.api("POST", f"/containers/{container}/{action}")
+                if action == "kill":
+                    self.api("POST", f"/containers/{container}/wait")
+        elif noun == "volume":
+            options = choose(({}, {}, {"type": "tmpfs", "device": "tmpfs"}))
+            body = {"Name": choose((name, "")), "Labels": self.labels(), "DriverOpts": options}
+            volume = self.api("POST", "/volumes/create", body)["Name"]
+            if choose((False, False, False, True)):
+                self.container(Binds=[f"{volume}:/data"])
+        elif noun == "network":
+            kind = choose(({"Internal": True}, {"ConfigOnly": True}))
+            self.api("POST", "/networks/create", {"Name": name, "Labels": self.labels(), **kind})
+        else:
+            base = choose(["lab/box:1", *(image["Id"] for image in self.listed("/images/json"))])
+            tags = choose(((), (), (f"{name}:1",), (f"{name}:1", f"{name}:2"), (f"{name}:1", f"{name}b:1")))
+            image = self.image(base, *tags)
+            if choose((False, False, False, False, True)):
+                self.container(choose((image, *tags)))
+
+    def clear(self) -> None:
+        for container in self.inventory("container"):
+            self.api("DELETE", f"/containers/{container}", force="1")
+        self.api("POST", "/images/prune", filters=json.dumps({"label": [MARK], "dangling": ["false"]}))
+        for noun in ("volume", "network", "image"):
+            for name in self.inventory(noun):
+                self.api("DELETE", f"/{noun}s/{quote(name)}")
+
+    async def prepare(self, line: str) -> Prepared | None:
+        """``None`` where it is refused."""
+        request = parse_line(f"docker {line}")
+        assert isinstance(request, Request), request
+        around = Surroundings(environ={"DOCKER_CONFIG": str(self.config)})
+        prepared = await self.changer.prepare(request, around, meant=())
+        return prepared if isinstance(prepared, Prepared) else None
+
+    def docker(self, line: str) -> bool:
+        argv = ["docker", "--config", str(self.config), "-H", f"unix://{self.node.socket}", *line.split()]
+        return subprocess.run(argv, capture_output=True, timeout=120, check=False).returncode == 0
+
+
+@pytest.fixture(params=["containerd store", "classic store"])
+async def bench(lab: Lab, request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Bench]:
+    node = next((node for node in lab.engines if node.current == (request.param == "containerd store")), None)
+    if node is None:
+        pytest.skip("the lab has no such engine")
+    async with contextlib.aclosing(EngineCluster(connectable(str(node.socket)), interest=Interest())) as cluster:
+        await cluster.start()
+        bench = Bench(node, Changer(cluster, Journal(tmp_path / "journal.jsonl")), tmp_path)
+        try:
+            yield bench
+        finally:
+            await asyncio.to_thread(bench.clear)
+
+
+@pytest.mark.parametrize("noun", ["container", "volume", "network", "image"])
+async def test_a_prune_removes_nothing_that_docker_keeps(bench: Bench, noun: str) -> None:
+    compared = 0
+    for round_number in range(ROUNDS):
+        # GIVEN objects, filters and a config.json at random; the last round has no filters
+        if round_number % 10 == 9:
+            bench.clear()
+        for _ in range(3 if len(bench.inventory(noun)) < 5 else 0):
+            bench.add(noun)
+        plain = round_number == ROUNDS - 1
+        chosen = bench.random.sample(FILTERS, 0 if plain else bench.random.choice((0, 1, 1, 2)))
+        defaults = [] if plain else bench.random.choice(DEFAULT_FILTERS)
+        (bench.config / "config.json").write_text(json.dumps({"pruneFilters": defaults}))
+        has_all = noun == "image" or (noun == "volume" and bench.node.current)
+        every = " --all" if has_all and (plain or bench.random.random() < 0.5) else ""
+        line = f"{noun} prune -f{every} " + " ".join(f"--filter {text}" for text in (f"label={MARK}", *chosen))
+        if plain:
+            bench.add(noun, unused=True)
+        # WHEN it is planned, and docker does it
+        before, prepared = bench.inventory(noun), await bench.prepare(line)
+        accepted = bench.docker(line)
+        removed = before - bench.inventory(noun)
+        # THEN what docker refuses is refused, and all that the plan removes is gone
+        assert accepted or prepared is None, (line, defaults)
+        if prepared is None:
+            assert not accepted or noun == "image", (line, defaults)  # only its containerd store takes two `until`
+            continue
+        paths = [step.path for step in prepared.compiled.writes]
+        planned = {unquote(path.partition("?")[0].split("/", 2)[2]) for path in paths}
+        if noun == "image":
+            removal = image_removal(
+                [unquote(path.partition("?")[0].removeprefix("/images/")) for path in paths],
+                prepared.known,
+                prune_parents=not any("noprune" in path for path in paths),
+            )
+            planned |= {*removal.untagged, *(image.image_id for image in removal.deleted)}
+        assert planned <= removed, (line, defaults)
+        assert planned == removed or not plain or noun == "image", line
+        compared += len(planned)
+    assert compared
+
+
+async def test_rmi_does_what_is_predicted(bench: Bench) -> None:
+    for round_number in range(ROUNDS):
+        # GIVEN images with several names, children and containers, and a command at random
+        if round_number % 20 == 19:
+            bench.clear()
+        while len(bench.inventory("image")) < 8:
+            bench.add("image")
+        before = bench.inventory("image")
+        names = [name for image in bench.listed("/images/json") for name in (image["Id"], *(image["RepoTags"] or ()))]
+        references = bench.random.choices([name for name in names if name in before], k=bench.random.choice((1, 2)))
+        flags = bench.random.choice(("", "", "--force", "--no-prune"))
+        line = f"rmi {flags} {' '.join(references)}"
+        prepared = await bench.prepare(line)
+        assert prepared is not None
+        removal = image_removal(
+            references, prepared.known, force=flags == "--force", prune_parents=flags != "--no-prune"
+        )
+        # WHEN it is sent, whatever the plan says THEN exactly that happens
+        outcome = await bench.changer.take(prepared, override=True)
+        assert before - bench.inventory("image") == {*removal.untagged, *(i.image_id for i in removal.deleted)}, line
+        assert (outcome.state is OutcomeState.REFUSED) == bool(removal.refused), (line, outcome.sentence)
+
+
+async def test_an_old_image_that_just_arrived_is_as_old_as_docker_says(bench: Bench) -> None:
+    # GIVEN an image that was built before a moment, and named after it
+    image = bench.image()
+    moment = int(time.time()) + 2
+    while time.time() <= moment:
+        await asyncio.sleep(0.05)
+    bench.api("POST", f"/images/{image}/tag", repo=MARK, tag="late")
+    # WHEN images up to that moment are pruned THEN it goes only where docker removes it
+    line = f"image prune -af --filter label={MARK} --filter until={moment}"
+    prepared = await bench.prepare(line)
+    assert prepared is not None
+    assert bench.docker(line)
+    assert prepared.changes == (not bench.inventory("image")) == (not bench.node.current)
+
+
+async def test_a_name_that_changed_hands_after_the_plan_is_not_removed(bench: Bench) -> None:
+    # GIVEN plans that remove a volume and a tag
+    bench.api("POST", "/volumes/create", {"Name": MARK, "Labels": {MARK: "first"}})
+    bench.image("lab/box:1", f"{MARK}:1")
+    plans = [await bench.prepare(line) for line in (f"volume rm {MARK}", f"image prune -a --filter label={MARK}")]
+    # WHEN both names are given to other objects before the plans are sent
+    bench.api("DELETE", f"/volumes/{MARK}")
+    bench.api("POST", "/volumes/create", {"Name": MARK, "Labels": {MARK: "second"}})
+    bench.image("lab/box:1", f"{MARK}:1")
+    for prepared in plans:
+        assert prepared is not None
+        outcome = await bench.changer.take(prepared)
+        # THEN these stay
+        assert outcome.state is OutcomeState.REFUSED
+        assert outcome.sentence.endswith("it was not removed.")
+    assert MARK in bench.inventory("volume")
+    assert f"{MARK}:1" in bench.inventory("image")
