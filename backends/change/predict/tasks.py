@@ -126,7 +126,7 @@ def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
     """A slot gets a new task of ``service``; ``moves`` is true where the old task's node is out of the question."""
     action, elsewhere = Action.REPLACE, False
-    data = local_data(service, snapshot) if service.mode not in _GLOBAL and task.container_id else ()
+    data = local_data(service, snapshot) if service.mode not in _GLOBAL and task.node_id else ()
     if moves or data:
         without = replace(snapshot, tasks={id: t for id, t in snapshot.tasks.items() if id != task.id})
         elsewhere = any(node.id != task.node_id for node in placement(service, without).fitting)
