@@ -43,7 +43,7 @@ def _covers(predicted, observed):
 
 def _is_optional(fact, effect):
     """A delayed removal may come at once; a field may have changed between two spellings of its zero value."""
-    return (fact.action == "remove" and effect["delayed"]) or fact.name.endswith((".Init", ".Isolation"))
+    return fact.action == ("remove" if effect["delayed"] else "release") or fact.name.endswith((".Init", ".Isolation"))
 
 
 def _promised(effect, before):
@@ -60,7 +60,7 @@ def _promised(effect, before):
         yield Fact(action, kind, f"{name} {effect['fields'][0].removeprefix('NetworkSettings.Networks.')}", node)
     elif (action, kind) == ("create", "volume") and not name:
         yield Fact(action, kind, f"{effect['owner']}:{effect['path']}" if effect["path"] else "*", node)
-    elif (action, kind) == ("remove", "volume") and effect["delayed"]:
+    elif (action, kind) == ("remove", "volume") and effect["owner"]:
         yield from (Fact(step, kind, name, node) for step in ("release", "remove"))
     elif (action, kind) == ("remove", "image"):
         yield Fact(action, kind, effect["id"], node)
@@ -180,8 +180,9 @@ def _of_volumes(before, after):
             continue
         ended = is_active(task) and not (task["ID"] in after.tasks and is_active(after.tasks[task["ID"]]))
         succeeded = task["Status"]["State"] == "complete" and newest[_slot(task)] == task["ID"] and _slot(task) in slots
-        if (ended or succeeded) and (node, id) in after.containers:
-            yield from (Fact("release", "volume", n, node) for n in container["Mounts"] if _GENERATED.fullmatch(n))
+        for name in filter(_GENERATED.fullmatch, container["Mounts"]) if ended or succeeded else ():
+            if (node, id) in after.containers or (node, name) not in after.volumes:
+                yield Fact("release", "volume", name, node)
 
 
 def _slot(task):

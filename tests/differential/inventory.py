@@ -39,8 +39,9 @@ class Inventory:
     def unsettled(self):
         """What the swarm is still working on."""
         busy = [f"task {id} is {task['Status']['State']}" for id, task in self.tasks.items() if not _at_rest(task)]
-        for service in self.services.values():
-            if service.get("UpdateStatus", {}).get("State") in ("updating", "rollback_started"):
+        waiting = {task["ServiceID"] for task in self.tasks.values() if task["Status"]["State"] == "pending"}
+        for id, service in self.services.items():
+            if id not in waiting and service.get("UpdateStatus", {}).get("State") in ("updating", "rollback_started"):
                 busy.append(f"{service['Spec']['Name']} is updating")
         for node in self.nodes.values():
             if (node["Spec"]["Role"] == "manager") != ("ManagerStatus" in node):

@@ -63,7 +63,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         its = "its" if len(group) == 1 else "their"
         what = f"{plural(len(group), 'anonymous volume')} ({listing(sorted({volume.path for volume in group}), 3)})"
         if delayed:
-            yield f"The data in {what} is lost: new tasks start with empty ones, and the swarm deletes the old ones."
+            yield f"The data in {what} is lost: no task uses it again, and the swarm deletes it later."
         else:
             yield f"{'Deletes' if any(v.certain for v in group) else 'May delete'} {what}: {its} data is lost."
     for effect in effects:

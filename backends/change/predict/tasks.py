@@ -42,7 +42,7 @@ class SpecUpdate:
         if template != wanted:
             return _unplaced(template) != _unplaced(wanted) or not node_matches
         # The API does not show a task's endpoint spec: it is that of the spec which the task was created from.
-        origin = self.before if _unplaced(template) == _unplaced(current) else self.previous
+        origin = self.before if template == current else self.previous
         return origin.get("EndpointSpec") != self.after.get("EndpointSpec")
 
 
@@ -113,10 +113,15 @@ def _started(service: Service, count: int = 1, node: str = "") -> Iterator[Predi
         yield PredictedEffect(Action.START, "task", node=node, owner=service.name, count=count)
 
 
+def _history_limit(service: Service, snapshot: Snapshot) -> int:
+    """How many tasks a slot keeps, the current one included; negative is all."""
+    attempts = service.restart.max_attempts
+    return attempts + 1 if attempts else snapshot.swarm.task_history if snapshot.swarm is not None else 5
+
+
 def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """The past tasks that one more task pushes out of a slot's history."""
-    attempts = slot.service.restart.max_attempts
-    limit = attempts + 1 if attempts else snapshot.swarm.task_history if snapshot.swarm is not None else 5
+    limit = _history_limit(slot.service, snapshot)
     past = [task for task in slot.tasks if not _is_active(task)]
     yield from _maybe(
         _deleted(past[: max(0, len(slot.tasks) + 1 - limit)] if limit >= 0 else (), slot.service, snapshot)
@@ -132,7 +137,7 @@ def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, mov
         elsewhere = any(node.id != task.node_id for node in placement(service, without).fitting)
     if moves:
         action = Action.MOVE if elsewhere else Action.EVICT
-    effect = _effect(action, task, service, snapshot, delayed=True)
+    effect = _effect(action, task, service, snapshot, delayed=_history_limit(service, snapshot) not in (0, 1))
     yield effect
     for mount in data if elsewhere else ():
         if mount.source:
