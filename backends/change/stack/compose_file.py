@@ -234,9 +234,9 @@ def _silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[st
                 first, last = node.start_mark.line, node.end_mark.line
                 number = next((n for n, line in enumerate(lines[first : last + 1], first) if text in line), first)
                 yield f"Line {number + 1}: {name} is not set, and becomes empty."
-    for service, name, node in _empty_variables(root):
+    for service, name, entry in _empty_variables(root):
         if environ.get(name):
-            place = f"Line {node.start_mark.line + 1}: {name} of {service}"
+            place = f"Line {entry.start_mark.line + 1}: {name} of {service}"
             yield f"{place} is empty: docker fills in your own variable of that name."
 
 

@@ -354,7 +354,9 @@ class _Writer:
         return {"source": self._source(noun, reference), **target, "mode": file.pop("Mode", 0)}
 
     def _mount(self, mount: Spec, service: str) -> Spec:
-        result = {"type": "volume"} | _take(mount, type="Type", source="Source", target="Target", read_only="ReadOnly")
+        result: Spec = {"type": "volume"} | _take(
+            mount, type="Type", source="Source", target="Target", read_only="ReadOnly"
+        )
         kind, source = result["type"], result.get("source", "")
         if kind in ("bind", "npipe"):
             result["bind"] = _take(mount.get("BindOptions"), propagation="Propagation")
