@@ -40,3 +40,17 @@ async def test_a_pasted_file_is_deployed_mended_and_deployed_again() -> None:
         await s.see("nginx:1 → 2")
         await s.pilot.press("escape")
         assert s.spec("neu_web")["TaskTemplate"]["ContainerSpec"]["Image"].startswith("nginx:1@")
+
+
+async def test_a_repeated_deploy_of_a_failing_stack_fails_again(tmp_path: Path) -> None:
+    path = tmp_path / "stack.yaml"
+    path.write_text("services:\n  web: {image: 'shop/worker:1.10', deploy: {restart_policy: {condition: none}}}\n")
+    async with stage("stacks") as s:
+        # GIVEN a stack whose image does not start
+        await s.line(f"docker stack deploy -d -c {path} neu")
+        await s.see("+ neu_web")
+        await s.pilot.press("tab", "enter")
+        await s.see("neu deployed")
+        # WHEN it is deployed again, with nothing to write, THEN it is judged all the same
+        await s.line(f"docker stack deploy -c {path} neu")
+        await s.see("No task of neu_web runs")

@@ -68,7 +68,7 @@ def _unchanged(service: Service, before: Snapshot) -> Watch:
         old_tasks=frozenset(task.id for task in tasks),
         started_before=(started or 0.0) if finished else 0.0,
         rolling_back=state.startswith("rollback"),
-        version=-1,
+        version=service.version - 1,  # the feed may be behind what the plan has read
         name=service.name,
         written=False,
     )

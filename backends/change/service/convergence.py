@@ -94,7 +94,7 @@ def judge(
     have been running, ``seen`` since the service was seen with the change; ``None`` where it was not yet."""
     service = snapshot.services.get(watch.service_id)
     if service is None:
-        if elapsed < _UNSEEN and watch.version == 0 and seen is None:
+        if elapsed < _UNSEEN and (watch.version == 0 or not watch.written) and seen is None:
             return Convergence(Progress.WORKING, "Waiting for the service to appear.", wait=_UNSEEN - elapsed)
         return Convergence(Progress.GONE, "The service is gone.")
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if t.iteration == service.iteration]
