@@ -24,8 +24,8 @@ class Equivalent:
     """Settings of the object that the request does not express."""
 
 
-async def read_equivalent(cluster: Cluster, key: Key) -> Equivalent:
-    """Reads a service or container. Raises ``BackendError``."""
+async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> Equivalent:
+    """Reads a service or container; with ``addresses`` a container keeps its fixed ones. Raises ``BackendError``."""
     if key.kind is Kind.SERVICE:
         service = await cluster.engine.call("GET", f"/services/{segment(key.id)}{query(insertDefaults='false')}")
         spec, networks = as_object(nested(service, "Spec")), edit.network_names(cluster.snapshot)
@@ -33,7 +33,10 @@ async def read_equivalent(cluster: Cluster, key: Key) -> Equivalent:
         return Equivalent(edit.as_create(spec, networks), tuple(omitted))
     inspected = as_object(await cluster.inspect(key))
     ingress = {network.name for network in cluster.snapshot.networks.values() if network.ingress}
-    request = again.as_run(inspected, await _image_config(cluster, key, str(inspected.get("Image", ""))), ingress)
+    # On a swarm network the engine records an assigned address as if it had been asked for.
+    local = {network.name for network in cluster.snapshot.networks.values() if addresses and not network.is_swarm}
+    image = await _image_config(cluster, key, str(inspected.get("Image", "")))
+    request = again.as_run(inspected, image, ingress, local)
     return Equivalent(request, again.unexpressed(inspected, request))
 
 

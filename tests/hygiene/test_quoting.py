@@ -41,6 +41,8 @@ _PROGRAMS = (
 COMMAND = re.compile(
     rf"(?<![\w-])(?:{_PROGRAMS})(?: -\S+(?: (?!on )[^\s{VALUE}-]+)?| (?:set|get|show|replace|del|add|\d+))* \S*{VALUE}"
 )
+#: A program, and later in the same line of source a value or the end of a string that goes on.
+MENTION = re.compile(f"(?:{_PROGRAMS.replace(VALUE, '[{][^}]*[}]')})" + r"""[^\n]*(?:\{|"\s*(?:\+|f"))""")
 
 
 def _text(node: ast.expr) -> str:
@@ -57,6 +59,8 @@ def _text(node: ast.expr) -> str:
 
 def unquoted(source: str) -> Iterator[int]:
     """Yields the lines on which a value is put into a command as it is."""
+    if not MENTION.search(source):  # parsing every module is slow
+        return
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.JoinedStr | ast.BinOp) and COMMAND.search(_text(node)):
             yield node.lineno

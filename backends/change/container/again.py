@@ -46,9 +46,11 @@ _WRITERS: Mapping[str, Callable[[Any], str]] = {
 }
 
 
-def as_run(inspected: Spec, image: Spec, skipped_networks: Collection[str] = ()) -> ContainerRun:
+def as_run(
+    inspected: Spec, image: Spec, skipped_networks: Collection[str] = (), addressed: Collection[str] = ()
+) -> ContainerRun:
     """Returns the request for a container like this one, with the same volumes. What it inherits from ``image``, the
-    ``Config`` of its image, is left out."""
+    ``Config`` of its image, is left out. It keeps its addresses on the networks named in ``addressed``."""
     whole, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in whole.items() if value != image.get(key)}
     mode = str(host.get("NetworkMode") or "")
@@ -70,7 +72,7 @@ def as_run(inspected: Spec, image: Spec, skipped_networks: Collection[str] = ())
     given |= {
         "detach": ["true"],
         "name": list(filter(None, [str(inspected.get("Name", "")).removeprefix("/")])),
-        "network": list(_networks(inspected, mode, skipped_networks)),
+        "network": list(_networks(inspected, mode, skipped_networks, addressed)),
         "publish": [_port(port, binding) for port, bindings in published.items() for binding in bindings or ()],
         "expose": [port for port in config.get("ExposedPorts") or () if port not in published and port not in exposed],
         "env": [text for text in config.get("Env") or () if text not in (image.get("Env") or ())],
@@ -153,7 +155,7 @@ def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
         yield {"Type": "volume", "Source": volume["Name"], "Target": target, "ReadOnly": volume.get("RW") is False}
 
 
-def _networks(inspected: Spec, mode: str, skipped: Collection[str]) -> Iterator[str]:
+def _networks(inspected: Spec, mode: str, skipped: Collection[str], addressed: Collection[str]) -> Iterator[str]:
     """Yields the networks, first the one that the container was created on."""
     if mode in ("host", "none") or mode.startswith("container:"):
         yield mode
@@ -166,4 +168,5 @@ def _networks(inspected: Spec, mode: str, skipped: Collection[str]) -> Iterator[
             endpoint = endpoints[name] or {}
             aliases = [alias for alias in endpoint.get("Aliases") or () if alias not in automatic]
             own = {"Target": name, "Aliases": aliases, "DriverOpts": endpoint.get("DriverOpts")}
-            yield show_attachment({**(endpoint.get("IPAMConfig") or {}), **own})
+            addresses = endpoint.get("IPAMConfig") if name in addressed else None
+            yield show_attachment({**(addresses or {}), **own})

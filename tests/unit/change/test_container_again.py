@@ -37,7 +37,7 @@ def inspected(line: str) -> Spec:
 )
 def test_a_container_round_trips(arguments: str) -> None:
     container = inspected(f"docker run {arguments}")
-    request = as_run(container, {})
+    request = as_run(container, {}, addressed=["a"])
     assert inspected(render(request)) == container
     assert unexpressed(container, request) == ()
 
@@ -50,6 +50,11 @@ def test_what_image_engine_and_compose_add_is_left_out() -> None:
     image = {"Env": ["PATH=/bin"], "Labels": {"v": "1"}, "User": "app", "Cmd": ["serve"]}
     expected = "docker run --detach --env A=1 --mount type=volume,source=f00,target=/data --memory 1g img"
     assert render(as_run(container, image)) == expected
+
+
+def test_an_address_is_kept_only_where_that_is_asked_for() -> None:
+    request = as_run(inspected("docker run --network name=a,ip=10.0.0.5 img"), {})
+    assert render(request) == "docker run --detach --network a img"
 
 
 def test_what_no_flag_expresses_is_named() -> None:

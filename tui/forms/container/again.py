@@ -18,7 +18,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     container = cluster.snapshot.containers.get(scope[-1].id) if scope else None
     if container is None:
         return Gathered(problem="The container is gone.")
-    equivalent = await read_equivalent(cluster, container.key)
+    equivalent = await read_equivalent(cluster, container.key, addresses=False)  # the original holds them
     values = values_of(run.SPEC, equivalent.request)
     values.pop("name", None)
     node = cluster.snapshot.nodes.get(container.node_id)
