@@ -26,6 +26,7 @@ from backends.change.run.journal import Journal
 from backends.change.verbs import verb_of
 from backends.errors import TimedOut
 from backends.model import Kind
+from backends.redaction import redacted_text
 from backends.state.fold.inputs import LOCAL_KINDS
 from tui.headless import plain
 from tui.headless.arguments import Arguments
@@ -132,12 +133,18 @@ def _wrong(errors: Sequence[FlagError], words: Sequence[str]) -> int:
         plain.say(f"{error.sentence.rstrip('.')}{f'; {error.instead}' if error.instead else ''}")
         if error.file is not None and error.file.line <= len(error.file.text):
             plain.note(clean(f"  {error.file}"))
-            plain.note(clean(f"  {error.file.text[error.file.line - 1]}"))
-            plain.note("  " + " " * error.file.column + "^")
+            _point_at(error.file.text[error.file.line - 1], error.file.column, error.file.column + 1)
         elif error.start >= 0 and "\n" not in line:
-            plain.note(f"  {line}")
-            plain.note("  " + " " * error.start + "^" * max(1, error.end - error.start))
+            _point_at(line, error.start, error.end)
     return WRONG
+
+
+def _point_at(line: str, start: int, end: int) -> None:
+    """Prints a line without its secrets, and marks a part of it if that is still in its place."""
+    shown = redacted_text(line)
+    plain.note(clean(f"  {shown}"))
+    if shown[:end] == line[:end]:
+        plain.note("  " + " " * start + "^" * max(1, end - start))
 
 
 def _show(plan: Plan) -> None:

@@ -1,0 +1,132 @@
+"""Predictions where the lab's differential test cannot go: nodes that cannot be read, many replicas, long values."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from msgspec.structs import replace as changed
+
+from backends.change.plan import Verdict
+from backends.change.predict import tasks
+from backends.change.predict.effects import Action, Danger
+from backends.change.predict.inspector import Inspector
+from backends.change.predict.summary import lost_volumes, warnings
+from backends.change.predict.writes import predicted
+from backends.change.steps import ApiCall, Compiled
+from backends.errors import NotFound, Unreachable
+from backends.model import MountSpec
+from backends.state.wording import differing
+from tests.unit.change.planned import planned, request_of
+from tests.unit.change.world import by_id, task, world
+from tui.details.plan import plan_rows
+
+
+class Manager:
+    """An engine that has at most one image."""
+
+    api_version = "1.50"
+
+    def __init__(self, volumes):
+        self.volumes = volumes
+
+    async def call(self, method, path, **_):
+        if self.volumes is None:
+            raise NotFound("No such image", status=404)
+        return {"Id": "sha256:1", "Config": {"Volumes": dict.fromkeys(self.volumes, {})}}  # noqa: RUF024
+
+
+def _removal_of_db(image_volumes, *mounts, image="mysql:8"):
+    """(effects, nodes that were asked) of removing a service whose worker is not reachable."""
+    snapshot, asked = world(), []
+    db = changed(snapshot.services["s-db"], mounts=mounts)
+    running = task("t-db1", "s-db", 1, "w1", container_id="c-db", image=image)
+    snapshot = replace(snapshot, services=by_id(db), tasks=by_id(running))
+
+    async def engine_of(node_id):
+        asked.append(node_id)
+        raise Unreachable("w1: no key")
+
+    compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/services/db"),))
+    return asyncio.run(predicted(compiled, Inspector(snapshot, Manager(image_volumes), engine_of))).effects, asked
+
+
+def test_volumes_on_an_unreachable_node_come_from_spec_and_image() -> None:
+    mounts = MountSpec(target="/scratch"), MountSpec(source="kept", target="/var/lib/mysql/")
+    effects, _ = _removal_of_db(["/var/lib/mysql", "/var/log"], *mounts)
+    assert [(v.name, v.path, v.node, v.danger) for v in lost_volumes(effects)] == [
+        ("", "/scratch", "w1", Danger.LOSES),
+        ("", "/var/log", "w1", Danger.LOSES),
+    ]
+
+
+def test_without_node_and_image_the_volumes_are_unknown() -> None:
+    effects, _ = _removal_of_db(None)
+    assert not lost_volumes(effects)
+    assert [text.partition(".")[0] for text in warnings(effects)] == ["Unknown: w1 cannot be read"]
+
+
+@pytest.mark.parametrize(("image", "asked"), [("mysql:8", ["w1"]), ("mysql:8@sha256:" + "a" * 64, [])])
+def test_only_a_digest_spares_the_connection(image, asked) -> None:
+    assert _removal_of_db([], image=image)[1] == asked
+
+
+def test_a_write_that_is_not_understood_counts_as_a_loss() -> None:
+    compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/plugins/x"),))
+    (effect,) = asyncio.run(predicted(compiled, Inspector(world(), Manager(None)))).effects
+    assert (effect.action, effect.danger) == (Action.UNKNOWN, Danger.LOSES)
+
+
+def _scaled(count, wanted):
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], replicas=count)
+    running = by_id(*(task(f"t{slot}", "s-web", slot, ("w1", "w2")[slot % 2]) for slot in range(1, count + 1)))
+    update = tasks.SpecUpdate({}, {}, {}, {})
+    return list(tasks.updated(web, changed(web, replicas=wanted), update, replace(snapshot, tasks=running)))
+
+
+def test_a_large_scale_down_names_all_candidates() -> None:
+    assert [(effect.name, effect.certain) for effect in _scaled(6, 5)] == [("web.6", True)]
+    expected = [("web.17", False), ("web.18", False), ("web.19", True), ("web.20", True)]
+    assert [(effect.name, effect.certain) for effect in _scaled(20, 17)] == expected
+
+
+def test_a_huge_scale_up_is_one_effect() -> None:
+    assert [(effect.action, effect.count) for effect in _scaled(2, 10**9)] == [(Action.START, 10**9 - 2)]
+
+
+@pytest.mark.parametrize(
+    ("constraint", "verdict", "first"),
+    [
+        ("node.hostname!=w2", Verdict.DO, "Changes web without restarting it."),
+        ("node.role==worker", Verdict.ASK, "Moves 1 task of web off mgr, where the constraints do not match."),
+        ("node.hostname==nowhere", Verdict.CONFIRM, "Moves 2 tasks of web off mgr and w1, where the constraints"),
+    ],
+)
+def test_a_constraint_asks_by_the_tasks_that_it_moves(constraint, verdict, first) -> None:
+    spec = {"Name": "web", "Mode": {"Replicated": {"Replicas": 2}}, "TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
+    plan = planned(f"service update --constraint-add {constraint} web", service=spec)
+    assert plan.verdict is verdict
+    assert plan.lines[0].startswith(first)
+
+
+@given(st.text("ab", max_size=200), st.text("ab", max_size=60), st.text("ab", max_size=60), st.integers(8, 60))
+def test_shortened_values_still_differ(common, old, new, width) -> None:
+    short = differing(common + old + common, common + new + common, width)
+    assert max(map(len, short)) <= width
+    assert (short[0] == short[1]) is (old == new)
+
+
+def test_the_plan_shows_the_part_of_a_long_value_that_differs() -> None:
+    def value(word):
+        return f"{'x' * 100}-{word}-{'y' * 100}"
+
+    spec = {"Name": "web", "TaskTemplate": {"ContainerSpec": {"Image": "a", "Env": [f"OPTS={value('old')}"]}}}
+    plan = planned(f"service update --env-add OPTS={value('new')} web", service=spec)
+    row = next(text for line in plan_rows(plan, 72) if "env OPTS" in (text := "".join(span[0] for span in line)))
+    for shown in (row, plan.values[0].sentence):
+        assert "-old-" in shown
+        assert "-new-" in shown
