@@ -20,7 +20,7 @@ demo: $(STAMP) ## start dnet-tui on the built-in demo cluster
 
 test: check ## all tests, types and contracts; DNET_LAB=require makes the real Swarm a must
 	$(BIN)/python -m pytest -n 2 tests/hygiene tests/unit tests/tui
-	$(BIN)/python -m pytest tests/lab tests/contract tests/walk
+	$(BIN)/python -m pytest -n 2 --dist loadfile tests/lab tests/differential tests/contract tests/walk
 
 newest: ## the tests with the newest versions that pyproject.toml admits, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest
