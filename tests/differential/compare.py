@@ -65,8 +65,7 @@ def _promised(effect, before):
     elif (action, kind) == ("remove", "image"):
         yield Fact(action, kind, effect["id"], node)
     elif action == "pull":
-        if effect["certain"]:
-            yield Fact("tag", kind, name, node)
+        yield Fact("tag", kind, name, node)
     elif kind == "container" and TASK_LABEL in before.containers.get((node, effect["id"]), {}).get("Labels", ()):
         yield from [Fact(action, kind, name, node)] * (action in ("pause", "unpause"))  # else its task shows it
     elif action in ("create", "remove", "start", "stop", "restart", "pause", "unpause", "tag", "untag", "rotate"):

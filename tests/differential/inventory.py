@@ -67,10 +67,17 @@ def _at_rest(task):
     return (state == "running" and desired == "running") or (state in ENDED and desired != "running")
 
 
-def take(lab: Lab) -> Inventory:
+def at_rest(lab: Lab):
+    """The swarm's tasks if it is working on none, else ``None``: a cheap look before a whole inventory."""
+    tasks = lab.manager.api("GET", "/tasks")
+    return sorted((task["ID"], task["Version"]["Index"]) for task in tasks) if all(map(_at_rest, tasks)) else None
+
+
+def take(lab: Lab, membership=None) -> Inventory:
+    """``membership`` spares the slow ``/info`` where no node can have joined or left."""
     inventory = Inventory()
+    inventory.membership = membership or {n.name: n.api("GET", "/info")["Swarm"]["LocalNodeState"] for n in lab.engines}
     for node in lab.engines:
-        inventory.membership[node.name] = node.api("GET", "/info")["Swarm"]["LocalNodeState"]
         _read_node(inventory, node)
     manager = lab.manager
     if inventory.membership[manager.name] == "active":

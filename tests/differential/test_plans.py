@@ -15,6 +15,7 @@ from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, Commands
 from tests.differential.trial import own_lab
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
+from tests.lab.registry import ADDRESS, registry
 
 pytestmark = pytest.mark.lab
 
@@ -39,10 +40,10 @@ async def test_every_verb(trial, tmp_path):
     await _anonymous_volumes(trial)
     await _moves(trial, tmp_path)
     await _objects(trial, tmp_path)
+    await _pulls(trial)
     await _membership(trial)
-    # A pull needs a registry: tests/contract has one.
     declared = {verb.name for noun in NOUNS for verb in verbs_of(noun).values()}
-    assert declared - set(trial.sent) == {"image pull"}, trial.refused
+    assert declared - set(trial.sent) == set(), trial.refused
 
 
 async def _anonymous_volumes(trial):
@@ -97,6 +98,15 @@ async def _objects(trial, folder):
         *(f"{noun} prune -f" for noun in ("container", "network", "volume", "builder")),
     ):
         await trial.run("worker2", line)
+
+
+async def _pulls(trial):
+    for name in ("worker1", "worker2"):  # both image stores
+        with registry(trial.lab.nodes[name]) as push:
+            for text in ("first", "second"):
+                push("1", text)
+                await trial.run(name, f"pull {ADDRESS}/app:1")
+            await trial.run(name, f"rmi {ADDRESS}/app:1")
 
 
 async def _membership(trial):

@@ -60,37 +60,43 @@ class Trial:
         else:
             self.refused.append(f"{node}: {line}: {outcome.sentence}")
         quiet = not node or any(effect["kind"] == "task" or effect["action"] == "signal" for effect in effects)
-        problems = await self.settle(effects, done, QUIET if quiet else 0.0)
+        membership = None if line.startswith(("swarm", "node rm")) else self.state.membership
+        problems = await self.settle(effects, done, QUIET if quiet else 0.0, membership)
         if problems:
             self.findings.append("\n  ".join((f"{node or 'swarm'}: docker {line}", *problems)))
         return prepared.plan
 
-    async def settle(self, effects=None, done=True, quiet=QUIET):
+    async def settle(self, effects=None, done=True, quiet=QUIET, membership=None):
         """Takes the next inventory. A late effect that this one misses is found with the next command."""
-        before, previous, since, deadline = self.state, None, 0.0, time.monotonic() + TIMEOUT
+        before, deadline = self.state, time.monotonic() + TIMEOUT
         while True:
+            with contextlib.suppress(EngineError):  # an election, or a locked manager
+                await self._tasks_at_rest(quiet, deadline)
             try:
-                self.state = await asyncio.to_thread(inventory.take, self.lab)
-            except EngineError:  # an election, or a manager that restarts
-                if time.monotonic() > deadline:
-                    raise
-                await asyncio.sleep(0.2)
-                continue
-            now = time.monotonic()
-            if self.state != previous:
-                previous, since = self.state, now
-            problems = self.state.unsettled()
-            problems += mismatches(effects, before, self.state, complete=done) if effects is not None else []
-            if (not problems and now - since >= quiet) or now > deadline:
+                self.state = await asyncio.to_thread(inventory.take, self.lab, membership)
+                problems = self.state.unsettled()
+                problems += mismatches(effects, before, self.state, complete=done) if effects is not None else []
+            except EngineError as error:
+                problems = [str(error)]
+            if not problems or time.monotonic() > deadline:
                 return problems
-            await asyncio.sleep(quiet if not problems else 0.25)
+            await asyncio.sleep(0.3)
+
+    async def _tasks_at_rest(self, quiet, deadline):
+        previous = None
+        while quiet and time.monotonic() < deadline:
+            tasks = await asyncio.to_thread(inventory.at_rest, self.lab)
+            if tasks is not None and tasks == previous:
+                return
+            previous = tasks
+            await asyncio.sleep(quiet if tasks is not None else 0.15)
 
     def _commit(self, name, repository, tag):
         node = self.lab.nodes[name]
         id = node.api("POST", "/containers/create", {"Image": BOX, "Labels": {"scratch": str(time.time())}})["Id"]
         node.api("POST", f"/commit?container={id}&repo={repository}&tag={tag}")
         node.api("DELETE", f"/containers/{id}")
-        self.state = inventory.take(self.lab)
+        self.state = inventory.take(self.lab, self.state.membership)
 
 
 @contextlib.asynccontextmanager

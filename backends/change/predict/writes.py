@@ -162,12 +162,17 @@ class _Predictor:
 
     def _image(self, act: str, name: str, params: Mapping[str, str]) -> Iterator[PredictedEffect]:
         snapshot, node = self._snapshot, self._node
+        unlisted = (Kind.IMAGE, snapshot.node_id) not in snapshot.listed_on
         if act == "create":
             repository, tag = params.get("fromImage", ""), params.get("tag", "")
             name = f"{repository}{'@' if ':' in tag else ':'}{tag}" if tag else repository
-            yield PredictedEffect(
-                Action.PULL, "image", name.removeprefix("docker.io/").removeprefix("library/"), "", node
-            )
+            name = name.removeprefix("docker.io/").removeprefix("library/")
+            holder = find_image(snapshot, name)
+            yield PredictedEffect(Action.PULL, "image", name, node=node, certain=holder is None and not unlisted)
+            if holder is not None or unlisted:  # if the registry has another image under this tag
+                yield PredictedEffect(
+                    Action.UNTAG, "image", name, holder.image_id if holder else "", node, certain=False
+                )
         elif act == "tag":
             target = with_tag(f"{params.get('repo', '')}:{params.get('tag') or 'latest'}")
             source, holder = find_image(snapshot, name), find_image(snapshot, target)
@@ -175,7 +180,7 @@ class _Predictor:
                 yield PredictedEffect(Action.UNTAG, "image", target, holder.image_id, node)
             if holder is None or holder is not source:
                 yield PredictedEffect(Action.TAG, "image", target, source.image_id if source else "", node)
-        elif "platforms" in params or (Kind.IMAGE, snapshot.node_id) not in snapshot.listed_on:
+        elif "platforms" in params or unlisted:
             yield PredictedEffect(
                 Action.REMOVE, "image", name, node=node, certain=False, note=params.get("platforms", "")
             )

@@ -218,6 +218,17 @@ def changed_values(found: Iterable[FieldChange], networks: Mapping[str, str]) ->
     return tuple(_changed_value(change, networks) for change in found if change.path[:3] not in _FOLLOWING)
 
 
+def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
+    """Lists of the task template that keep their members and change their order, for which tasks restart too."""
+    rows = []
+    for path in _KEYED:
+        old, new = (keyed(path, nested(spec, *path)) or {} for spec in (before, after))
+        if path[:2] == CONTAINER and old == new and list(old) != list(new):
+            what = f"order of {words(path)}"
+            rows.append(ChangedValue(what, ", ".join(old), ", ".join(new), Effect.RESTARTS, f"The {what} changes."))
+    return tuple(rows)
+
+
 def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedValue:
     what, (old, new) = change.what(networks), _both_shown(change)
     if old == new and HIDDEN not in old and None not in (change.before, change.after):

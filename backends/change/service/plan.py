@@ -18,7 +18,7 @@ from backends.change.cli.surroundings import Surroundings
 from backends.change.names import find_service
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import task_counts, task_summary
-from backends.change.service.changes import changed_values, changes, restarts, words
+from backends.change.service.changes import changed_values, changes, reordered_values, restarts, words
 from backends.change.service.check import subject
 from backends.change.service.compile import new_spec
 from backends.change.service.edit import as_create, network_names, update_of
@@ -97,7 +97,9 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
     if (count := replicas(target.after)) is not None and count != replicas(target.before):
         lines.append(_scaled(request.name, replicas(target.before), count, rolls))
     facts = _pace(service) if rolls else ()
-    return Story(title, tuple(lines), facts=facts, values=changed_values(found, network_names(snapshot)))
+    values = changed_values(found, network_names(snapshot))
+    values += reordered_values(as_object(target.before), as_object(target.after))
+    return Story(title, tuple(lines), facts=facts, values=values)
 
 
 def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot: Snapshot) -> list[str]:

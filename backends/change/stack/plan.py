@@ -8,7 +8,7 @@ from dataclasses import replace
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import task_counts, task_summary
 from backends.change.request import Request, Several
-from backends.change.service.changes import changed_values, changes, words
+from backends.change.service.changes import changed_values, changes, reordered_values, words
 from backends.change.service.edit import network_names
 from backends.change.service.plan import tasks_of
 from backends.change.service.requests import ServiceRemove, ServiceRollback
@@ -79,6 +79,7 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     # A value that only follows from others is in no row.
     shown = {change.what(network_names(snapshot)): change.path in target.by_hand for change in found}
     values = [replace(v, by_hand=shown.get(v.what, False)) for v in changed_values(found, network_names(snapshot))]
+    values += reordered_values(before, after)
     counts = task_counts(compiled.effects, target.name)
     summary = task_summary(counts) or "tasks are kept"
     if service is not None and service.is_job:

@@ -1,0 +1,81 @@
+"""A read-only registry on a node's loopback interface, with as much of the distribution API as a pull needs."""
+
+from __future__ import annotations
+
+import contextlib
+import gzip
+import hashlib
+import json
+import socket
+import threading
+from collections.abc import Callable, Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from tests.lab.images import Layer
+from tests.lab.node import LabNode
+from tests.lab.ssh import sockets_in
+
+ADDRESS = "127.0.0.1:5000"
+_MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
+
+
+def _digest(content: bytes) -> str:
+    return f"sha256:{hashlib.sha256(content).hexdigest()}"
+
+
+@contextlib.contextmanager
+def registry(node: LabNode) -> Iterator[Callable[[str, str], None]]:
+    """Yields ``push(tag, text)``, which makes a tag of every repository an image with one file of that text."""
+    contents: dict[str, bytes] = {"": b"{}"}
+    architecture = node.api("GET", "/version")["Arch"]
+
+    def stored(content: bytes, media_type: str) -> dict[str, object]:
+        contents[_digest(content)] = content
+        return {"mediaType": media_type, "digest": _digest(content), "size": len(content)}
+
+    def push(tag: str, text: str) -> None:
+        layer = Layer(files={"text": (0o644, text.encode())}).archive()
+        config = {
+            "architecture": architecture,
+            "os": "linux",
+            "rootfs": {"type": "layers", "diff_ids": [_digest(layer)]},
+        }
+        manifest = {
+            "schemaVersion": 2,
+            "mediaType": _MANIFEST,
+            "config": stored(json.dumps(config).encode(), "application/vnd.docker.container.image.v1+json"),
+            "layers": [stored(gzip.compress(layer, mtime=0), "application/vnd.docker.image.rootfs.diff.tar.gzip")],
+        }
+        contents[tag] = json.dumps(manifest).encode()
+        stored(contents[tag], _MANIFEST)
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            content = contents.get(self.path.partition("?")[0].rpartition("/")[2])
+            self.send_response(404 if content is None else 200)
+            self.send_header("Content-Type", _MANIFEST if "/manifests/" in self.path else "application/octet-stream")
+            self.send_header("Docker-Content-Digest", _digest(content or b""))
+            self.send_header("Content-Length", str(len(content or b"")))
+            self.end_headers()
+            if self.command == "GET":
+                self.wfile.write(content or b"")
+
+        do_HEAD = do_GET
+
+        def log_message(self, format: str, *args: object) -> None:
+            """Nothing is logged."""
+
+    host, _, port = ADDRESS.partition(":")
+    with ThreadingHTTPServer((host, int(port)), Handler, bind_and_activate=False) as server:
+        server.socket.close()
+        server.socket = sockets_in(node.pid)(socket.AF_INET, socket.SOCK_STREAM, 0)
+        server.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        server.socket.bind(server.server_address)
+        server.server_activate()
+        thread = threading.Thread(target=server.serve_forever, args=(0.05,))
+        thread.start()
+        try:
+            yield push
+        finally:
+            server.shutdown()
+            thread.join()
