@@ -52,6 +52,7 @@ class _Attachment(Wire):
 
 class _Task(Wire):
     ID: str = ""
+    JobIteration: Version | None = None
     Version: Version | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
@@ -59,7 +60,6 @@ class _Task(Wire):
     Spec: _TaskSpec | None = None
     ServiceID: str = ""
     Slot: int = 0
-    JobIteration: Version | None = None
     NodeID: str = ""
     Status: _TaskStatus | None = None
     DesiredState: str = "running"

@@ -178,7 +178,12 @@ def _of_volumes(before, after):
         if task is None:
             continue
         ended = is_active(task) and not (task["ID"] in after.tasks and is_active(after.tasks[task["ID"]]))
-        succeeded = task["Status"]["State"] == "complete" and newest[_slot(task)] == task["ID"] and _slot(task) in slots
+        succeeded = (
+            "JobIteration" not in task
+            and task["Status"]["State"] == "complete"
+            and newest[_slot(task)] == task["ID"]
+            and _slot(task) in slots
+        )
         for name in filter(_GENERATED.fullmatch, container["Mounts"]) if ended or succeeded else ():
             if (node, id) in after.containers or (node, name) not in after.volumes:
                 yield Fact("release", "volume", name, node)

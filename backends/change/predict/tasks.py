@@ -177,7 +177,11 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
 
     if old.is_job:
         yield PredictedEffect(Action.RESTART, "service", old.name, old.id, note="every update runs a job again")
-        yield from removed(old, snapshot)
+        for slot in slots:
+            yield from _deleted([task for task in slot.tasks if _is_active(task)], old, snapshot)
+            # Finished tasks of a replicated job stay as history.
+            finished = [task for task in slot.tasks if not _is_active(task)]
+            yield from _maybe(_deleted(finished, old, snapshot)) if old.mode in _GLOBAL else _reaped(slot, snapshot)
         yield from created(new, snapshot)
     elif old.mode is Mode.GLOBAL:
         yield from _global(slots, holder, rolled, new, snapshot)

@@ -60,7 +60,7 @@ def _is_lost(change: FieldChange, current: object) -> bool:
     if (current or None) == (change.after or None):
         return False
     if change.path[-1] == "ForceUpdate":
-        return current == change.before  # a further restart includes ours
+        return bool(current == change.before)  # a further restart includes ours
     if change.path[-1] == "Image":
         return not str(current).startswith(f"{change.after}@")
     if "Networks" in change.path[:2]:

@@ -20,7 +20,6 @@ from typing import Self
 import msgspec
 
 from backends import folders
-from backends.api import Json
 from backends.change.run.journal import Journal, whereabouts
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.shutdown import FOLDER, Running, running
@@ -96,7 +95,7 @@ class Record:
         return {step.state for step in self.steps} not in ({State.DONE}, {State.PENDING})
 
 
-def digest(spec: Json) -> str:
+def digest(spec: object) -> str:
     """Long enough to tell that a spec is another one, and too short to tell what it was."""
     return blake2b(json.dumps(spec, sort_keys=True).encode(), digest_size=4).hexdigest()
 
