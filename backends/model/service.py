@@ -169,6 +169,11 @@ class Service(Value, frozen=True, kw_only=True):
         return self.labels.get(STACK_LABEL, "")
 
     @property
+    def is_rolled_back(self) -> bool:
+        """True if its previous spec is one that a rollback has undone, or is undoing."""
+        return self.update is not None and self.update.state.startswith("rollback_")
+
+    @property
     def is_job(self) -> bool:
         """True if its tasks end by themselves."""
         return self.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB)

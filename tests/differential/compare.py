@@ -48,6 +48,8 @@ def _is_optional(fact, effect):
 
 def _promised(effect, before):
     action, kind, name, node = effect["action"], effect["kind"], effect["name"], effect["node"]
+    if (kind, name) == ("network", "ingress"):
+        return  # of a new swarm, which the lab's manager does not see
     if kind == "task":
         task = before.tasks.get(effect["id"])
         if task is not None and action in _ENDS_TASK and is_active(task):

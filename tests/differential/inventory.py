@@ -70,7 +70,9 @@ def _at_rest(task):
 def at_rest(lab: Lab):
     """The swarm's tasks if it is working on none, else ``None``: a cheap look before a whole inventory."""
     tasks = lab.manager.api("GET", "/tasks")
-    return sorted((task["ID"], task["Version"]["Index"]) for task in tasks) if all(map(_at_rest, tasks)) else None
+    down = {node["ID"] for node in lab.manager.api("GET", "/nodes") if node["Status"]["State"] == "down"}
+    settled = all(task.get("NodeID") in down or _at_rest(task) for task in tasks)
+    return sorted((task["ID"], task["Version"]["Index"]) for task in tasks) if settled else None
 
 
 def take(lab: Lab, membership=None) -> Inventory:
@@ -83,6 +85,10 @@ def take(lab: Lab, membership=None) -> Inventory:
     if inventory.membership[manager.name] == "active":
         for kind in ("services", "tasks", "nodes", "secrets", "configs"):
             getattr(inventory, kind).update({each["ID"]: each for each in manager.api("GET", f"/{kind}")})
+        for task in inventory.tasks.values():  # a node that is gone reports no more
+            node = inventory.nodes.get(task.get("NodeID"))
+            if node and node["Status"]["State"] == "down" and task["DesiredState"] != "running":
+                task["Status"]["State"] = task["DesiredState"] = "shutdown"
         for network in manager.api("GET", "/networks"):
             if network["Scope"] == "swarm":
                 inventory.networks["", network["Id"]] = network["Name"]

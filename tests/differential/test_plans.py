@@ -116,10 +116,12 @@ async def _membership(trial):
         await trial.run("", line)
     await trial.run("worker2", "swarm leave")
     await trial.run("", "node rm --force worker2")
-    await trial.run("worker2", f"swarm init --advertise-addr {trial.lab.nodes['worker2'].address}")
-    await trial.run("worker2", "swarm leave --force")
+    await trial.run_there("worker2", f"swarm init --advertise-addr {trial.lab.nodes['worker2'].address}")
+    await trial.run_there("worker2", "swarm leave --force")
     await trial.run("", "service rm everywhere")
-    await trial.run("worker2", f"swarm join --token {trial.state.swarm['worker join token']} {manager.address}:2377")
+    await trial.run_there(
+        "worker2", f"swarm join --token {trial.state.swarm['worker join token']} {manager.address}:2377"
+    )
     for line in ("swarm ca", "swarm update --autolock", "swarm unlock-key --rotate"):
         await trial.run("", line)
     await trial.run("", "node update --availability pause worker2")

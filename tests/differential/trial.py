@@ -66,6 +66,18 @@ class Trial:
             self.findings.append("\n  ".join((f"{node or 'swarm'}: docker {line}", *problems)))
         return prepared.plan
 
+    async def run_there(self, node, line):
+        """Runs a command as a user on that machine does: it may be no node of the swarm."""
+        async with opened(self.lab, start=self.lab.nodes[node]) as (cluster, _):
+            async with asyncio.timeout(90):
+                while cluster.snapshot.engine is None:
+                    await asyncio.sleep(0.05)
+            usual, self.cluster = self.cluster, cluster
+            try:
+                return await self.run("", line)
+            finally:
+                self.cluster = usual
+
     async def settle(self, effects=None, done=True, quiet=QUIET, membership=None):
         """Takes the next inventory. A late effect that this one misses is found with the next command."""
         before, deadline = self.state, time.monotonic() + TIMEOUT

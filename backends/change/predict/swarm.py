@@ -49,11 +49,11 @@ def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
     yield from _vacated(node, snapshot)
+    yield from tasks.forgotten(node, snapshot)
 
 
 def _vacated(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    for effect in tasks.node_changed(changed(node, availability="drain"), snapshot):
-        yield replace(effect, delayed=False)
+    return tasks.node_changed(changed(node, availability="drain"), snapshot)
 
 
 def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedEffect]:
@@ -68,9 +68,9 @@ def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedE
         yield from (replace(effect, container="") for effect in _vacated(node, snapshot))
     for container in task_containers:
         id, names = str(container.get("Id")), container.get("Names") or [""]
-        yield PredictedEffect(
-            Action.REMOVE, "container", str(names[0]).removeprefix("/"), id, name, recoverable=True, container=id
-        )
+        removal = PredictedEffect(Action.REMOVE, "container", str(names[0]).removeprefix("/"), id, name)
+        # The agent removes it with its volumes, or the engine without them, whichever comes first.
+        yield replace(removal, recoverable=True, container=id, certain=False)
 
 
 def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:

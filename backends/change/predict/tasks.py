@@ -265,6 +265,13 @@ def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
             yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
 
 
+def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The past tasks of a node that is removed. Their containers stay on that machine."""
+    for task in relations(snapshot).tasks_on(node.id):
+        if not _is_active(task) and (service := snapshot.services.get(task.service_id)) is not None:
+            yield replace(_effect(Action.REMOVE, task, service, snapshot, delayed=False), container="", certain=False)
+
+
 def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """What the swarm does when the container of a task is stopped or removed by hand."""
     task = snapshot.tasks.get(task_id)

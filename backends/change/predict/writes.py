@@ -18,6 +18,20 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import ApiCall, Compiled, filters, query, segment
 from backends.model import Kind, Network, Node, Service, Snapshot, Swarm
 
+#: The writes that are understood, by their first and last path segments; ``remove`` is a DELETE.
+_ACTS = {
+    **dict.fromkeys(("services", "secrets", "configs"), ("create", "update", "remove")),
+    "containers": (
+        *("create", "start", "stop", "restart", "kill", "pause"),
+        *("unpause", "wait", "rename", "update", "remove"),
+    ),
+    "nodes": ("update", "remove"),
+    "swarm": ("init", "join", "leave", "unlock", "update"),
+    "images": ("create", "tag", "remove"),
+    "networks": ("create", "connect", "disconnect", "remove"),
+    "volumes": ("create", "remove"),
+    "build": ("prune",),
+}
 _NEW_TASK = (Action.START, Action.REPLACE, Action.MOVE)
 
 
@@ -61,7 +75,7 @@ class _Predictor:
         collection, _, rest = path.removeprefix("/").partition("/")
         name, _, act = (rest, "", "remove") if step.method == "DELETE" else rest.rpartition("/")
         params, body = dict(parse_qsl(query_string)), as_object(step.body)
-        match collection:
+        match collection if act in _ACTS.get(collection, ()) else "":
             case "services":
                 effects = await self._service(act, unquote(name), params, body)
             case "containers":
@@ -110,7 +124,7 @@ class _Predictor:
         effects = list(tasks.updated(old, self._written(after, old.id), update, snapshot))
         if fields := changed_fields(before, after):
             effects.insert(0, PredictedEffect(Action.CHANGE, "service", old.name, old.id, fields=fields))
-        if rollback and old.update is not None and old.update.state == "rollback_completed":
+        if rollback and old.is_rolled_back:
             effects.append(PredictedEffect(Action.REVERT, "service", old.name, old.id))
         return effects
 

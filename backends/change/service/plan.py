@@ -262,7 +262,7 @@ def rollback(request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compi
         if changed_words := [words(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields]:
             facts.append(("changes", listing(changed_words, 8)))
     # The engine swaps the two specs: a second rollback undoes the first one.
-    rolled = service is not None and service.update is not None and service.update.state == "rollback_completed"
+    rolled = service is not None and service.is_rolled_back
     know = (f"{name} is already rolled back: this applies the undone change again.",) if rolled else ()
     return Story(f"Roll back {name}", tuple(lines), know=know, facts=tuple(facts))
 

@@ -65,10 +65,11 @@ def test_each_change_has_its_grade(line: str, danger: Danger) -> None:
     assert all(sentence.endswith((".", ":")) or ": " in sentence for sentence in found.lines)
 
 
-def test_a_rollback_of_a_rollback_is_not_taken_for_a_way_out() -> None:
+@pytest.mark.parametrize("state", ["rollback_started", "rollback_paused", "rollback_completed"])
+def test_a_rollback_of_a_rollback_is_not_taken_for_a_way_out(state) -> None:
     # GIVEN a service whose last change was rolled back
     snapshot = world()
-    web = changed(snapshot.services["s-web"], update=UpdateStatus(state="rollback_completed"))
+    web = changed(snapshot.services["s-web"], update=UpdateStatus(state=state))
     snapshot = replace(snapshot, services=MappingProxyType({**snapshot.services, "s-web": web}))
     # WHEN it is to be rolled back once more
     found = planned("service rollback web", snapshot)

@@ -74,8 +74,9 @@ def test_only_a_digest_spares_the_connection(image, asked) -> None:
     assert _removal_of_db([], image=image)[1] == asked
 
 
-def test_a_write_that_is_not_understood_counts_as_a_loss() -> None:
-    compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/plugins/x"),))
+@pytest.mark.parametrize("path", ["/plugins/x/enable", "/containers/x/exec", "/images/x/push"])
+def test_a_write_that_is_not_understood_counts_as_a_loss(path) -> None:
+    compiled = Compiled(request_of("service rm db"), (ApiCall("POST", path),))
     (effect,) = asyncio.run(predicted(compiled, Inspector(world(), Manager(None)))).effects
     assert (effect.action, effect.danger) == (Action.UNKNOWN, Danger.LOSES)
 
