@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import dataclass, field
 
 from tests.lab.engine_api import EngineError
@@ -29,6 +30,7 @@ class Inventory:
     images: dict = field(default_factory=dict)
     membership: dict = field(default_factory=dict)
     """``active``, ``inactive`` or ``locked`` by node."""
+    taken: float = 0.0
 
     def host(self, node_id):
         return self.nodes.get(node_id, {}).get("Description", {}).get("Hostname", "")
@@ -75,12 +77,14 @@ def at_rest(lab: Lab):
     return sorted((task["ID"], task["Version"]["Index"]) for task in tasks) if settled else None
 
 
-def take(lab: Lab, membership=None) -> Inventory:
-    """``membership`` spares the slow ``/info`` where no node can have joined or left."""
-    inventory = Inventory()
+def take(lab: Lab, last: Inventory | None = None) -> Inventory:
+    """Two slow requests are spared with the ``last`` inventory: it is given only where no node can have joined or left,
+    and its images hold on a node whose engine has logged no image event since."""
+    inventory, membership = Inventory(taken=time.time()), last and last.membership
     inventory.membership = membership or {n.name: n.api("GET", "/info")["Swarm"]["LocalNodeState"] for n in lab.engines}
     for node in lab.engines:
         _read_node(inventory, node)
+        _read_images(inventory, node, last)
     manager = lab.manager
     if inventory.membership[manager.name] == "active":
         for kind in ("services", "tasks", "nodes", "secrets", "configs"):
@@ -125,8 +129,15 @@ def _read_node(inventory, node):
         inventory.containers[node.name, listed["Id"]] = container
     for volume in node.api("GET", "/volumes")["Volumes"] or ():
         inventory.volumes[node.name, volume["Name"]] = volume["Name"]
-    for image in node.api("GET", "/images/json?all=1"):
-        inventory.images[node.name, image["Id"]] = sorted(set(image["RepoTags"] or ()) - {"<none>:<none>"})
     for network in node.api("GET", "/networks"):
         if network["Scope"] != "swarm":
             inventory.networks[node.name, network["Id"]] = network["Name"]
+
+
+def _read_images(inventory, node, last):
+    of_images = 'filters={"type":{"image":true}}'
+    if last and not node.api("GET", f"/events?since={last.taken:.6f}&until={time.time():.6f}&{of_images}"):
+        inventory.images |= {key: tags for key, tags in last.images.items() if key[0] == node.name}
+        return
+    for image in node.api("GET", "/images/json?all=1"):
+        inventory.images[node.name, image["Id"]] = sorted(set(image["RepoTags"] or ()) - {"<none>:<none>"})

@@ -91,9 +91,24 @@ async def _objects(trial, folder):
         await trial.run("", f"{noun} create x {folder / 'content'}")
         await trial.run("", f"{noun} rm x")
     for line in (
-        *(f"create --name c --stop-timeout 0 {BOX}", "start c", "pause c", "unpause c", "restart c", "rename c d"),
-        *("update --cpu-shares 256 d", "network create br", "network connect br d", "network disconnect br d"),
-        *("kill d", "wait d", "network rm br", "network create br", "volume create v", "volume rm v", "volume create"),
+        *(
+            f"create --name c1 --stop-timeout 0 {BOX}",
+            "start c1",
+            "pause c1",
+            "unpause c1",
+            "restart c1",
+            "rename c1 c2",
+        ),
+        *("update --cpu-shares 256 c2", "network create br", "network connect br c2", "network disconnect br c2"),
+        *(
+            "kill c2",
+            "wait c2",
+            "network rm br",
+            "network create br",
+            "volume create v",
+            "volume rm v",
+            "volume create",
+        ),
         *("!commit scratch:1", "tag scratch:1 scratch:2", "rmi scratch:1", "image prune -af --filter label=scratch"),
         *(f"{noun} prune -f" for noun in ("container", "network", "volume", "builder")),
     ):

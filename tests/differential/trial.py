@@ -60,8 +60,8 @@ class Trial:
         else:
             self.refused.append(f"{node}: {line}: {outcome.sentence}")
         quiet = not node or any(effect["kind"] == "task" or effect["action"] == "signal" for effect in effects)
-        membership = None if line.startswith(("swarm", "node rm")) else self.state.membership
-        problems = await self.settle(effects, done, QUIET if quiet else 0.0, membership)
+        last = None if line.startswith(("swarm", "node rm")) else self.state
+        problems = await self.settle(effects, done, QUIET if quiet else 0.0, last)
         if problems:
             self.findings.append("\n  ".join((f"{node or 'swarm'}: docker {line}", *problems)))
         return prepared.plan
@@ -78,14 +78,14 @@ class Trial:
             finally:
                 self.cluster = usual
 
-    async def settle(self, effects=None, done=True, quiet=QUIET, membership=None):
+    async def settle(self, effects=None, done=True, quiet=QUIET, last=None):
         """Takes the next inventory. A late effect that this one misses is found with the next command."""
         before, deadline = self.state, time.monotonic() + TIMEOUT
         while True:
             with contextlib.suppress(EngineError):  # an election, or a locked manager
                 await self._tasks_at_rest(quiet, deadline)
             try:
-                self.state = await asyncio.to_thread(inventory.take, self.lab, membership)
+                self.state = await asyncio.to_thread(inventory.take, self.lab, last)
                 problems = self.state.unsettled()
                 problems += mismatches(effects, before, self.state, complete=done) if effects is not None else []
             except EngineError as error:
@@ -108,7 +108,7 @@ class Trial:
         id = node.api("POST", "/containers/create", {"Image": BOX, "Labels": {"scratch": str(time.time())}})["Id"]
         node.api("POST", f"/commit?container={id}&repo={repository}&tag={tag}")
         node.api("DELETE", f"/containers/{id}")
-        self.state = inventory.take(self.lab, self.state.membership)
+        self.state = inventory.take(self.lab)
 
 
 @contextlib.asynccontextmanager

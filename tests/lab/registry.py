@@ -50,6 +50,13 @@ def registry(node: LabNode) -> Iterator[Callable[[str, str], None]]:
         stored(contents[tag], _MANIFEST)
 
     class Handler(BaseHTTPRequestHandler):
+        def handle(self) -> None:
+            if self.connection.recv(1, socket.MSG_PEEK) != b"\x16":
+                super().handle()
+            else:  # an engine tries TLS first, and falls back when it gets HTTP in return
+                self.connection.recv(1 << 16)
+                self.wfile.write(b"HTTP/1.0 400 Bad Request\r\n\r\n")
+
         def do_GET(self) -> None:
             content = contents.get(self.path.partition("?")[0].rpartition("/")[2])
             self.send_response(404 if content is None else 200)
