@@ -5,13 +5,13 @@ from __future__ import annotations
 import tarfile
 import time
 from dataclasses import dataclass
-from typing import BinaryIO
+from typing import IO
 
 from backends.api import Cluster
-from backends.errors import BackendError, Conflict, NotFound
+from backends.errors import Conflict, NotFound
 from backends.files.access import ContainerFiles
 from backends.files.folder import Entry, entry_of
-from backends.files.tree import Item, Progress
+from backends.files.tree import Item, Progress, read_member
 from backends.files.writing import Confirm, Overwrite, check_writable, put, refuse_risk
 from backends.model import Container
 
@@ -65,15 +65,10 @@ async def read_file(files: ContainerFiles, path: str, most: int = LARGEST) -> Co
     if found is None or found.is_folder:
         raise NotFound(f"There is no file {path} in the container.", status=404)
 
-    def take(stream: BinaryIO) -> Content:
-        with tarfile.open(fileobj=stream, mode="r|") as tar:
-            member = tar.next()
-            source = tar.extractfile(member) if member is not None and member.isreg() else None
-            if member is None or source is None:
-                raise BackendError(f"{path} is no file: it has no contents to show.")
-            return Content(path, entry_of(member, member.name), source.read(most))
+    def take(member: tarfile.TarInfo, data: IO[bytes]) -> Content:
+        return Content(path, entry_of(member, member.name), data.read(most))
 
-    return await files.read(path, take)
+    return await files.read(path, lambda stream: read_member(stream, path, take))
 
 
 async def write_content(

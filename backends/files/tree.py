@@ -9,14 +9,15 @@ import shutil
 import stat
 import tarfile
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from io import BytesIO
 from pathlib import Path
-from typing import BinaryIO, Self, cast
+from typing import IO, BinaryIO, Self, TypeVar, cast
 
 from backends.errors import BackendError, Conflict, NotFound
 
+_T = TypeVar("_T")
 #: Bytes that are copied at once.
 BLOCK = 1024 * 1024
 #: End of the name of a folder in which a copy is staged.
@@ -136,6 +137,16 @@ def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], 
 # Unpacking
 
 
+def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
+    """Runs ``consume`` on the header and data of the file in the tar stream of ``path``. Raises ``BackendError``."""
+    with tarfile.open(fileobj=stream, mode="r|") as tar:
+        member = tar.next()
+        data = tar.extractfile(member) if member is not None and member.isreg() else None
+        if member is None or data is None:
+            raise BackendError(f"{path} is not a regular file.")
+        return consume(member, data)
+
+
 def place_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
     """Finds the place of a copy: in ``target`` where that is a folder, unless only ``contents`` go there. A link that
     ``target`` names is followed. Raises ``Conflict``, ``NotFound`` and ``OSError``."""
@@ -228,6 +239,8 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: Progress) -> tuple[dict[
     left_out: list[str] = []
     while (member := tar.next()) is not None:
         tar.members.clear()  # type: ignore[attr-defined]
+        if part.parent.name in member.name.split("/"):
+            continue  # the staging folder itself: the target is inside the source, through a bind mount
         path = _inside(part, member.name)
         if path is None:
             left_out.append(f"{member.name} leads out of the folder")

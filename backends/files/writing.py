@@ -19,7 +19,7 @@ import tarfile
 import tempfile
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import IO, BinaryIO, TypeVar, cast
 
 from backends.api import PathStat
@@ -38,6 +38,7 @@ from backends.files.tree import (
     kind_of,
     not_replaced,
     pack,
+    read_member,
 )
 from backends.state.wording import listing
 
@@ -120,8 +121,16 @@ class _Upload:
         self._stages: set[str] = set()
         self._state = ""
         """What has changed for good, in case it ends now."""
+        self._spool: tempfile.TemporaryDirectory[str] | None = None
 
     async def run(self) -> None:
+        try:
+            await self._run()
+        finally:
+            if self._spool is not None:
+                self._spool.cleanup()
+
+    async def _run(self) -> None:
         await self._compare()
         in_place = [await _InPlace.open(self._files, path) for path in self._mounted]
         if self._replaced or in_place:
@@ -134,6 +143,8 @@ class _Upload:
             )
             await self._confirm(Overwrite((*self._mounted, *self._replaced), risk if risky else ""))
         try:
+            if in_place:
+                await self._spool_sources()
             await self._stage()
             for file in in_place:
                 await file.write(self._items[file.path], self._progress)
@@ -189,6 +200,18 @@ class _Upload:
                 self._replaced.append(path)
 
     # Staging
+
+    async def _spool_sources(self) -> None:
+        """Copies the sources aside before a write in place: through a bind mount, any of them may be a target."""
+        if self._spool is not None:
+            return
+        self._spool = tempfile.TemporaryDirectory(suffix=PART, ignore_cleanup_errors=True)
+        for number, path in enumerate((*self._mounted, *self._paths)):
+            item = self._items[path]
+            if item.kind == FILE and isinstance(item.content, str):
+                spooled = os.path.join(self._spool.name, str(number))
+                await asyncio.to_thread(shutil.copyfile, item.content, spooled)
+                self._items[path] = replace(item, content=spooled)
 
     def _stage_of(self, path: str) -> str:
         """Neither a rename nor a hard link crosses a mount, so each has a staging folder."""
@@ -301,6 +324,7 @@ class _Upload:
                 "This file system has no hard links, so they are written in place: a failure or cancel destroys them."
             )
             await self._confirm(Overwrite(tuple(self._replaced), risk))
+            await self._spool_sources()
         lost = f"The old contents of {listing(self._replaced)} may be lost. " if self._replaced else ""
         self._state = f"{self._state} {lost}{self._path} may be incomplete.".strip()
         await self._send(self._with_data(lambda path: path))
@@ -355,7 +379,7 @@ class _InPlace:
     @classmethod
     async def open(cls, files: ContainerFiles, path: str) -> _InPlace:
         """Finds a user who may write it: root without capabilities may not write the files of others."""
-        owner = await files.read(path, lambda stream: _read_file(stream, lambda member, _: member.uid))
+        owner = await files.read(path, lambda stream: read_member(stream, path, lambda member, _: member.uid))
         for user in dict.fromkeys(("0", str(owner), files.user or "0")):
             code, _, errors = await files.run("dd", "if=/dev/null", f"of={path}", "conv=notrunc", user=user)
             if code == 0:
@@ -397,7 +421,7 @@ class _InPlace:
                     os.unlink(old.name)
 
     async def _read(self, consume: Callable[[IO[bytes]], _T]) -> _T:
-        return await self.files.read(self.path, lambda stream: _read_file(stream, lambda _, data: consume(data)))
+        return await self.files.read(self.path, lambda tar: read_member(tar, self.path, lambda _, data: consume(data)))
 
     async def _overwrite(self, source: BinaryIO, progress: Progress) -> bool:
         """Returns whether the file reads back as it was sent."""
@@ -408,15 +432,6 @@ class _InPlace:
             raise BackendError(f"Writing in place failed: {reason}.")
         source.seek(0)
         return await self._read(_digest) == await asyncio.to_thread(_digest, source)
-
-
-def _read_file(stream: BinaryIO, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
-    with tarfile.open(fileobj=stream, mode="r|") as tar:
-        member = tar.next()
-        data = tar.extractfile(member) if member is not None and member.isreg() else None
-        if member is None or data is None:
-            raise BackendError("The target is no longer a file.")
-        return consume(member, data)
 
 
 def _digest(source: IO[bytes]) -> bytes:

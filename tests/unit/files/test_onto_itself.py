@@ -1,0 +1,79 @@
+"""Copies whose source is also their target, as it is through a bind mount."""
+
+from __future__ import annotations
+
+import io
+import tarfile
+import tempfile
+from pathlib import Path
+from typing import Any
+from unittest.mock import AsyncMock
+
+import pytest
+
+from backends.engine.client import SdkEngine
+from backends.files.access import ContainerFiles
+from backends.files.copying import copy_in
+from backends.files.editing import read_content
+from backends.files.tree import PART, Progress, unpack
+from backends.files.writing import _Upload
+from tests.unit.headless.test_cp import connected
+
+
+@pytest.mark.parametrize("by_dd", [True, False])
+async def test_a_write_in_place_does_not_destroy_its_source(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by_dd: bool
+) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    folder = tmp_path / "etc"
+    folder.mkdir()
+    names = ("hostname", "hosts") if by_dd else ("passwd",)  # the first two are mounted by themselves
+    for name in names:
+        (folder / name).write_text(f"precious {name}")
+    run, write = ContainerFiles.run, SdkEngine.write_files
+
+    # GIVEN that every write in place first empties the sources
+    def truncate() -> None:
+        for name in names:
+            (folder / name).write_text("")
+
+    async def running(files: ContainerFiles, *command: str, **options: Any) -> tuple[int, bytes, str]:
+        if options.get("stdin"):
+            truncate()
+        return await run(files, *command, **options)
+
+    async def writing(engine: SdkEngine, *arguments: Any, **options: Any) -> None:
+        if commit.called:
+            truncate()
+        await write(engine, *arguments, **options)
+
+    commit = AsyncMock(return_value=by_dd)  # False: a file system without hard links
+    monkeypatch.setattr(ContainerFiles, "run", running)
+    monkeypatch.setattr(SdkEngine, "write_files", writing)
+    monkeypatch.setattr(_Upload, "_commit", commit)
+    async with connected() as connection:
+        cluster = connection.cluster
+        box = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
+        # WHEN the folder is copied THEN the targets have what the sources had, and no temporary file is left
+        await copy_in(cluster, box, f"{folder}/.", "/etc", Progress(), AsyncMock())
+        for name in names:
+            assert (await read_content(cluster, box, f"/etc/{name}")).data.decode() == f"precious {name}"
+    assert list(tmp_path.iterdir()) == [folder]
+
+
+def test_a_folder_copied_out_into_itself_lacks_the_staging_folder(tmp_path: Path) -> None:
+    (tmp_path / "file").write_text("precious")
+
+    class LateArchive(io.BytesIO):
+        """Packs the folder at the first read, when the staging folder is in it."""
+
+        def read(self, size: int | None = -1) -> bytes:
+            if not self.getvalue():
+                assert list(tmp_path.glob(f".*{PART}"))
+                with tarfile.open(fileobj=self, mode="w") as tar:
+                    tar.add(tmp_path, "data")
+                self.seek(0)
+            return super().read(size)
+
+    unpack(LateArchive(), tmp_path / "copy", Progress())
+    assert sorted(str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*")) == ["copy", "copy/file", "file"]
