@@ -16,6 +16,7 @@ from backends.change.cli.secrets import lacks_secret, without_secret
 from backends.change.line import parse_words, redacted_line
 from backends.change.request import Request
 from backends.change.steps import ApiCall
+from backends.change.verbs import verb_of
 from backends.faults.fault import Cause, Fault
 from backends.redaction import redacted_text, redacted_word, redacted_words
 from backends.trace.report import Hop, Result
@@ -144,6 +145,7 @@ def test_long_input_takes_linear_time() -> None:
     # GIVEN long runs of each piece that a pattern looks for, and of random mixtures
     pieces = ["ab12", "a.", "a:", "://", "a://b:", "@", "=a:", "key=", "key=x'", "'key=", '"key":[', "key ", " ", "\\"]
     pieces += ["--key ", '"', "key:", "a-key: ", "\n", "SWMTKN", "-----BEGIN ", ",a", "'key='", "-key'", "a_"]
+    pieces += ["service create ", "service create -e ", "A", "aB", "docker login -p", " '-e=key=", " 'a,key=b "]
     rng = random.Random(0)
     for piece in (*pieces, *("".join(rng.choices(pieces, k=3)) for _ in range(10))):
         text = f"key{piece * (25_000 if piece == 'ab12' else 30_000 // len(piece))}@"
@@ -151,3 +153,60 @@ def test_long_input_takes_linear_time() -> None:
         redacted_words([f"-a {text}"])
         # THEN each takes a few hundredths of a second; a quadratic pattern takes many seconds
         assert time.process_time() - start < 2, piece
+
+
+@pytest.mark.parametrize(
+    ("word", "expected"),
+    [
+        ("--env=PASSWORD=correct horse", "--env=PASSWORD=***"),
+        ("--build-arg=TOKEN=a -b,c=d", "--build-arg=TOKEN=***"),
+        ("-e=apiKey=a b", "-e=apiKey=***"),
+        ("-ePASSWORD=a b", "-ePASSWORD=***"),
+        ("--opt=o=user=u,password=a b,vers=3", "--opt=o=user=u,password=***,vers=3"),
+        ("DB=Server=db;Pwd=a b;User Id=u", "DB=Server=db;Pwd=***;User Id=u"),
+        ("OPTS=-Dpassword=a -Xmx1g", "OPTS=-Dpassword=*** -Xmx1g"),
+    ],
+)
+def test_a_space_does_not_end_a_secret_within_an_argument(word: str, expected: str) -> None:
+    assert redacted_word(word) == expected
+    assert redacted_text(f"app '{word}' next") == f"app '{expected}' next"
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "docker service create img app --secret {}",
+        "docker service create --secret db -d img --secret {}",
+        "docker service create -p80:80 --name=a -e 'A=b c' img --secret {}",
+        "docker service create --health-cmd 'app --secret {}' img",
+        "docker run img app service --secret {}",
+        "docker run img docker login -p {}",
+        "docker run img /bin/podman --root /run/x login -u bob -p{} registry",
+        "docker run img helm registry login -p {}",
+        "docker run img sshpass -p{} ssh",
+        "docker run img curl --user={} localhost",
+    ],
+)
+def test_the_command_of_a_container_is_redacted_as_text_and_as_a_request(line: str) -> None:
+    assert redacted_text(line.format("hunter2")) == line.format("***")
+    assert "hunter2" not in redacted_line(request_of(*shlex.split(line.format("hunter2"))[1:]))
+
+
+def test_the_image_ends_the_options_of_a_service_after_every_flag() -> None:
+    for flag in verb_of(request_of("service", "create", "img")).table.values():
+        start = f"service create --{flag.name}{'' if flag.is_bool else ' is'} --secret db img --secret"
+        assert redacted_text(f"{start} hunter2").endswith("--secret db img --secret ***"), flag.name
+
+
+def test_a_container_named_login_keeps_its_ports() -> None:
+    line = "docker run --name login -p 80:80 img"
+    assert redacted_text(line) == line
+
+
+def test_names_are_secret_by_their_words() -> None:
+    secret = "APIKEY apiKey APIKey PGPASSWORD MYSQL_PWD AUTHTOKEN requirepass masterauth SSHPASS DB_PASS2 x-api-keys"
+    secret += " SECRETKEYBASE ACCESSKEYID sessionid OAUTH Authorization CONNECTIONSTRING SENTRY_DSN DB_PW MONKEY_KEY"
+    harmless = "author AUTHORS authority KEYBOARD keywords KEYCLOAK_URL monkey TURKEY passenger PASSIVE bypass compass"
+    harmless += " tokenizer secretary MAX_CONNECTIONS connector basalt design"
+    assert [name for name in secret.split() if redacted_text(f"{name}=a") != f"{name}=***"] == []
+    assert [name for name in harmless.split() if redacted_word(f"{name}=a") != f"{name}=a"] == []
