@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from backends.api import Cluster
+from backends.api import Cluster, Engine
 from backends.change.container import again
 from backends.change.request import Request
 from backends.change.service import edit
 from backends.change.service.changes import words
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import query, segment
-from backends.errors import NotFound
+from backends.errors import ApiError, NotFound
 from backends.model import Key, Kind
+
+#: The last API version that tells a MAC address that the user set from a generated one.
+_LAST_API_WITH_MAC = (1, 51)
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,14 +38,22 @@ async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True)
     ingress = {network.name for network in cluster.snapshot.networks.values() if network.ingress}
     # On a swarm network the engine records an assigned address as if it had been asked for.
     local = {network.name for network in cluster.snapshot.networks.values() if addresses and not network.is_swarm}
-    image = await _image_config(cluster, key, str(inspected.get("Image", "")))
-    request = again.as_run(inspected, image, ingress, local)
-    return Equivalent(request, again.unexpressed(inspected, request))
-
-
-async def _image_config(cluster: Cluster, key: Key, image_id: str) -> Spec:
     container = cluster.snapshot.containers.get(key.id)
     engine = await cluster.engine_at(container.node_id) if container and container.node_id else cluster.engine
+    unknown: tuple[str, ...] = ()
+    if tuple(int(number) for number in engine.api_version.split(".") if number) > _LAST_API_WITH_MAC:
+        version = ".".join(map(str, _LAST_API_WITH_MAC))
+        try:
+            inspected = as_object(await engine.call("GET", f"/v{version}/containers/{segment(key.id)}/json"))
+        except ApiError:  # the engine no longer accepts that version
+            unknown = ("MAC address (if it was set)",)
+    image = await _image_config(engine, str(inspected.get("Image", "")))
+    info = as_object(await engine.call("GET", "/info"))
+    request = again.as_run(inspected, image, ingress, local, info=info, mac_address=addresses)
+    return Equivalent(request, (*again.unexpressed(inspected, request, ingress), *unknown))
+
+
+async def _image_config(engine: Engine, image_id: str) -> Spec:
     try:
         return as_object(nested(await engine.call("GET", f"/images/{segment(image_id)}/json"), "Config") or {})
     except NotFound:  # removed by force

@@ -335,7 +335,8 @@ class SdkEngine:
                 await self._transport.close()
 
     def _versioned(self, path: str) -> str:
-        return f"/v{self._api_version}{path}" if self._api_version else path
+        """Adds the negotiated version, unless the path asks for its own."""
+        return f"/v{self._api_version}{path}" if self._api_version and not _VERSION.match(path) else path
 
     async def _node(self) -> str:
         """Returns the engine's node ID, the node of its containers, volumes and local networks."""

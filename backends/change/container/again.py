@@ -47,10 +47,17 @@ _WRITERS: Mapping[str, Callable[[Any], str]] = {
 
 
 def as_run(
-    inspected: Spec, image: Spec, skipped_networks: Collection[str] = (), addressed: Collection[str] = ()
+    inspected: Spec,
+    image: Spec,
+    skipped_networks: Collection[str] = (),
+    addressed: Collection[str] = (),
+    *,
+    info: Spec | None = None,
+    mac_address: bool = False,
 ) -> ContainerRun:
     """Returns the request for a container like this one, with the same volumes. What it inherits from ``image``, the
-    ``Config`` of its image, is left out. It keeps its addresses on the networks named in ``addressed``."""
+    ``Config`` of its image, is left out, as are the defaults in its engine's ``info``. It keeps its IP addresses on
+    the networks named in ``addressed``, and with ``mac_address`` the one that it was created with."""
     whole, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in whole.items() if value != image.get(key)}
     mode = str(host.get("NetworkMode") or "")
@@ -61,7 +68,9 @@ def as_run(
     given = {flag.name: _texts(flag, nested(body, *flag.part.split("."))) for flag in RUN.values() if flag.part}
     if host.get("MemorySwap") == 2 * (host.get("Memory") or 0):
         del given["memory-swap"]
-    del given["cgroupns"]  # always filled in, and its default depends on the node
+    if info is not None and host.get("CgroupnsMode") == _default_cgroupns(info, host):
+        del given["cgroupns"]
+    given["mac-address"] = [whole["MacAddress"]] if mac_address and whole.get("MacAddress") else []
     as_task = {"TaskTemplate": {"ContainerSpec": {**config, "Ulimits": host.get("Ulimits")}}}
     given |= {name: list(texts) for part in (HEALTH, ULIMITS) for name, texts in part.read(as_task, {}).items()}
     # --entrypoint takes one word, and with it the image's command no longer applies.
@@ -103,7 +112,7 @@ def as_run(
     return ContainerRun(image=str(whole.get("Image", "")), command=command, options=OptionSet.of(RUN, given))
 
 
-def unexpressed(inspected: Spec, request: ContainerRun) -> tuple[str, ...]:
+def unexpressed(inspected: Spec, request: ContainerRun, skipped_networks: Collection[str] = ()) -> tuple[str, ...]:
     """Names the fields of a container that ``request``, made by ``as_run``, does not reproduce."""
     try:
         body = new_container(request, Surroundings(environ={}))
@@ -119,7 +128,38 @@ def unexpressed(inspected: Spec, request: ContainerRun) -> tuple[str, ...]:
     test = nested(body, "Healthcheck", "Test")
     if test and test != nested(inspected, "Config", "Healthcheck", "Test"):
         names.append("health check without a shell")
-    return tuple(names)
+    return (*names, *_unexpressed_endpoints(inspected, body, skipped_networks))
+
+
+def _unexpressed_endpoints(inspected: Spec, body: Spec, skipped: Collection[str]) -> Iterator[str]:
+    """Names the addresses and priorities on the container's networks that the create request ``body`` lacks."""
+    if nested(inspected, "Config", "Labels", "com.docker.swarm.task.id"):
+        return  # Swarm assigns all addresses of a task
+    written = nested(body, "NetworkingConfig", "EndpointsConfig") or {}
+    own_mac = nested(inspected, "Config", "MacAddress")
+    if own_mac and not any(endpoint.get("MacAddress") for endpoint in written.values()):
+        yield f"MAC address {own_mac}"
+    mode = nested(inspected, "HostConfig", "NetworkMode")
+    for name, endpoint in (nested(inspected, "NetworkSettings", "Networks") or {}).items():
+        if name in skipped or not endpoint:
+            continue
+        for key, value in (endpoint.get("IPAMConfig") or {}).items():
+            if value and value != nested(written, name, "IPAMConfig", key):
+                yield f"address {', '.join(value) if isinstance(value, list) else value} on {name}"
+        # The engine reports a MAC address as the user's only for the first network. Elsewhere it may be random,
+        # unless it has the prefix of those that are derived from the IP address.
+        mac, is_first = endpoint.get("MacAddress"), name == ("bridge" if mode == "default" else mode)
+        if mac and mac != own_mac and not is_first and not mac.startswith("02:42:"):
+            yield f"MAC address {mac} on {name} (if it was set)"
+        if endpoint.get("GwPriority"):
+            yield f"gateway priority on {name}"
+
+
+def _default_cgroupns(info: Spec, host: Spec) -> str:
+    """Returns the mode that an engine gives a container without ``--cgroupns``."""
+    if host.get("Privileged") and info.get("CgroupVersion") != "2":
+        return "host"
+    return "private" if "name=cgroupns" in (info.get("SecurityOptions") or ()) else "host"
 
 
 def _count(value: Any) -> int:

@@ -49,7 +49,7 @@ def test_what_image_engine_and_compose_add_is_left_out() -> None:
     container["Mounts"] = [{"Type": "volume", "Name": "f00", "Destination": "/data", "RW": True}]
     image = {"Env": ["PATH=/bin"], "Labels": {"v": "1"}, "User": "app", "Cmd": ["serve"]}
     expected = "docker run --detach --env A=1 --mount type=volume,source=f00,target=/data --memory 1g img"
-    assert render(as_run(container, image)) == expected
+    assert render(as_run(container, image, info={})) == expected
 
 
 def test_an_address_is_kept_only_where_that_is_asked_for() -> None:
@@ -63,3 +63,38 @@ def test_what_no_flag_expresses_is_named() -> None:
     container["Config"]["Healthcheck"] = {"Test": ["CMD", "/probe"]}
     names = unexpressed(container, as_run(container, {}))
     assert names == ("SecurityOpt", "KernelMemoryTCP", "health check without a shell")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "info", "default"),
+    [
+        ("", {"CgroupVersion": "2", "SecurityOptions": ["name=cgroupns"]}, "private"),
+        ("", {"CgroupVersion": "2"}, "host"),
+        ("--privileged", {"CgroupVersion": "2", "SecurityOptions": ["name=cgroupns"]}, "private"),
+        ("--privileged", {"CgroupVersion": "1", "SecurityOptions": ["name=cgroupns"]}, "host"),
+    ],
+)
+def test_cgroupns_is_written_unless_it_is_the_default(arguments: str, info: Spec, default: str) -> None:
+    for mode in ("host", "private"):
+        line = render(as_run(inspected(f"docker run {arguments} --cgroupns {mode} img"), {}, info=info))
+        assert (f"--cgroupns {mode}" in line) == (mode != default)
+
+
+def test_a_mac_address_is_written_or_named() -> None:
+    mac = "92:d0:c6:0a:29:33"
+    container = inspected(f"docker run --network a --mac-address {mac} img")
+    container["Config"]["MacAddress"] = mac
+    request = as_run(container, {}, mac_address=True)
+    assert f"--mac-address {mac}" in render(request)
+    assert unexpressed(container, request) == ()
+    assert unexpressed(container, as_run(container, {})) == (f"MAC address {mac}",)
+
+
+def test_what_an_endpoint_loses_is_named() -> None:
+    networks = "--network name=a,ip=10.0.0.5 --network name=b,mac-address=92:d0:c6:0a:29:33,gw-priority=1"
+    container = inspected(f"docker run {networks} img")
+    assert unexpressed(container, as_run(container, {})) == (
+        "address 10.0.0.5 on a",
+        "MAC address 92:d0:c6:0a:29:33 on b (if it was set)",
+        "gateway priority on b",
+    )

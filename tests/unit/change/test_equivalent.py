@@ -1,0 +1,37 @@
+"""The equivalent command of a container, read from the simulated engine."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from backends.change.equivalent import read_equivalent
+from backends.change.line import render
+from backends.engine.client import SdkEngine
+from backends.errors import ApiError
+from tests.unit.headless.test_cp import connected
+
+
+@pytest.mark.parametrize("accepted", [True, False])
+async def test_a_new_engine_is_asked_for_the_mac_address_in_an_older_version(
+    monkeypatch: pytest.MonkeyPatch, accepted: bool
+) -> None:
+    call = SdkEngine.call
+
+    async def calling(engine: SdkEngine, method: str, path: str, **options: Any) -> Any:
+        response: Any = await call(engine, method, path, **options)
+        if path.startswith("/v1.51/"):
+            if not accepted:
+                raise ApiError("client version 1.51 is too old", status=400)
+            response["Config"]["MacAddress"] = "92:d0:c6:0a:29:33"
+        return response
+
+    async with connected() as connection:
+        box = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
+        monkeypatch.setattr(SdkEngine, "call", calling)
+        monkeypatch.setattr(SdkEngine, "api_version", "1.52")
+        equivalent = await read_equivalent(connection.cluster, box.key)
+    assert ("--mac-address 92:d0:c6:0a:29:33" in render(equivalent.request)) == accepted
+    assert ("MAC address (if it was set)" in equivalent.omitted) != accepted
+    assert "--cgroupns" not in render(equivalent.request)
