@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, Protocol
-from urllib.parse import quote, urlencode
+from urllib.parse import parse_qsl, quote, unquote, urlencode
 
 from backends.api import Json
 from backends.change.cli.flag_error import refuse
@@ -43,6 +43,18 @@ class Lookup(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
+class ParsedPath:
+    """The parts of a write's path: ``/services/web/update?version=7``."""
+
+    collection: str
+    name: str
+    """Name or ID of the object, unquoted; empty where the path has none, as in ``/services/create``."""
+    action: str
+    """``create``, ``update``, ``stop`` and so on; ``remove`` for a ``DELETE``."""
+    params: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
 class ApiCall:
     """An API call. ``path`` has its query, in Go's order."""
 
@@ -61,6 +73,14 @@ class ApiCall:
     """A new file on this machine that gets the ID of what it creates (``--cidfile``)."""
     effects: tuple[PredictedEffect, ...] = field(default=(), compare=False)
     """What a write is predicted to do."""
+
+    @property
+    def parsed(self) -> ParsedPath:
+        """What a write does to which object. The name of an image may contain slashes."""
+        path, _, params = self.path.partition("?")
+        collection, _, rest = path.removeprefix("/").partition("/")
+        name, action = (rest, "remove") if self.method == "DELETE" else rest.rpartition("/")[::2]
+        return ParsedPath(collection, unquote(name), action, dict(parse_qsl(params)))
 
     @property
     def is_pull(self) -> bool:
@@ -101,6 +121,8 @@ class SpecChange:
     after: Json
     by_hand: frozenset[tuple[str, ...]] = frozenset()
     """Values of ``before`` that are not as the last deploy of the stack left them."""
+    previous: Json = field(default=None, compare=False, repr=False)
+    """The spec before ``before``, which a rollback restores whatever is sent."""
 
     @property
     def place(self) -> str:
@@ -236,7 +258,7 @@ class Recorder:
     ) -> None:
         """Notes the write that replaces the spec of an object, as it was ``found``."""
         id, version = str(found.get("ID", "")), int(nested(found, "Version", "Index") or 0)
-        target = SpecChange(kind, id, name, version, found.get("Spec") or {}, after, by_hand)
+        target = SpecChange(kind, id, name, version, found.get("Spec") or {}, after, by_hand, found.get("PreviousSpec"))
         self.write("POST", f"{target.place}/update{query(version=str(version), **(params or {}))}", after, headers)
         self._targets.append(target)
 

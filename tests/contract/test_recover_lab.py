@@ -1,4 +1,4 @@
-"""On a real swarm: ``dnet-tui do`` gets a real signal in the middle of a stack deploy."""
+"""On a real swarm: ``dnet-tui do`` gets a real signal in the middle of a stack deploy, or ends by itself."""
 
 from __future__ import annotations
 
@@ -118,3 +118,44 @@ async def test_a_killed_deploy_is_finished_or_undone(deploy: Deploy, way: str, s
     assert deploy.services == services
     assert ("half_default" in deploy.lab.manager.docker("network", "ls")) is bool(services)
     assert not deploy.records
+
+
+async def test_a_create_that_arrived_after_the_kill_is_recognised(deploy: Deploy) -> None:
+    service = {
+        "image": BOX,
+        "command": ["sleep", "1d"],
+        "environment": {"B": "1", "A": ""},
+        "labels": {"empty": ""},
+        "cap_add": ["NET_ADMIN", "CHOWN"],
+        "volumes": ["/data"],
+        "ports": ["80"],
+        "healthcheck": {"test": "true", "interval": "5s"},
+        "deploy": {"replicas": 0, "update_config": {"delay": "1s"}, "restart_policy": {"condition": "none"}},
+    }
+    (deploy.folder / "s.yml").write_text(json.dumps({"version": "3.8", "services": dict.fromkeys("abc", service)}))
+    process = await deploy.begin(asyncio.subprocess.DEVNULL)
+    process.kill()
+    await process.wait()
+    deploy.release.set()
+    async with asyncio.timeout(60):
+        while "half_b" not in deploy.services:
+            await asyncio.sleep(0.05)
+    deploy.lab.manager.docker("service", "create", "-d", "--no-resolve-image", "--replicas=0", "--name=half_c", BOX)
+    try:
+        code, output = await deploy.run("recover", "undo", "--yes")
+        assert code == 0, output
+        assert deploy.services == ["half_c"]
+    finally:
+        deploy.lab.manager.docker("service", "rm", "half_c")
+
+
+async def test_a_one_shot_service_ends_the_wait_of_a_deploy(deploy: Deploy) -> None:
+    service = {"image": BOX, "command": ["true"], "deploy": {"restart_policy": {"condition": "on-failure"}}}
+    file = deploy.folder / "once.yml"
+    file.write_text(json.dumps({"version": "3.8", "services": {"init": service}}))
+    line = f"do --yes -- docker stack deploy --resolve-image never -c {file} half"
+    code, output = await deploy.run(*line.split())
+    assert code == 0, output
+    assert deploy.lab.manager.docker("service", "ps", "half_init", "--format", "{{.CurrentState}}").startswith(
+        "Complete"
+    )

@@ -30,7 +30,7 @@ from backends.change.run.journal import Ending, Journal, JournalEntry, begun, wh
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.progress import pull
-from backends.change.run.recording import record_of
+from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, end_of, subject
 from backends.change.run.send import look_again, send
 from backends.change.run.unfinished import Operation, Tracker, folder_of
@@ -297,17 +297,17 @@ class Changer:
         if self.tracker is None and len(prepared.compiled.writes) > 1:
             with self.operation(plan.title, (prepared,)) as operation:
                 return await replace(self, tracker=operation.part(0)).take(prepared, override=override, tell=tell)
-        with self.tracker.sending(prepared.compiled) if self.tracker else contextlib.nullcontext():
-            outcome = await send(
-                prepared.compiled,
-                BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot, prepared.known),
-                readonly=self.readonly,
-                reconnect=self.engine.connect,
-                clock=self.clock,
-                journal=self.journal,
-                entry=replace(prepared.entry, time=self.now()),  # its question may have stood for long
-                pull=lambda step: pull(self.engine, step, tell),
-            )
+        outcome = await send(
+            prepared.compiled,
+            BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot, prepared.known),
+            readonly=self.readonly,
+            reconnect=self.engine.connect,
+            clock=self.clock,
+            journal=self.journal,
+            entry=replace(prepared.entry, time=self.now()),  # its question may have stood for long
+            pull=lambda step: pull(self.engine, step, tell),
+            observer=WriteRecorder(self.tracker, prepared, self.now, self.engine.api_version) if self.tracker else None,
+        )
         remember = verb_of(plan.request).remember
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, self.engine, self.surroundings)

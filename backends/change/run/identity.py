@@ -1,20 +1,77 @@
-"""Removes volumes and images only while their names mean what they meant in the plan."""
+"""Recognises what has no ID: volumes, image names and the specs that were written. Removes volumes and images only
+while their names mean what they meant in the plan."""
 
 from __future__ import annotations
 
+import json
+from hashlib import blake2b
 from typing import Any
-from urllib.parse import unquote
 
 from backends.api import Json
 from backends.change.image.removal import ImageStore
+from backends.change.service.defaults import normalized
 from backends.change.spec import as_object, nested
-from backends.change.steps import Lookup
+from backends.change.steps import ApiCall, Lookup
 from backends.errors import ApiError, BackendError, NotFound
-from backends.model import Snapshot
+from backends.model import Snapshot, Volume
 from backends.wire import rfc3339
 
 #: HTTP's status for a request whose precondition failed.
 _PRECONDITION_FAILED = 412
+
+#: Fields that do not tell whose write a spec is: the engine replaces them, or does not return them.
+_NOT_COMPARED = frozenset({"Data", "SecretID", "ConfigID"})
+
+
+def digest(spec: object) -> str:
+    """Long enough to tell that a spec is another one, and too short to tell what it was."""
+    return blake2b(json.dumps(spec, sort_keys=True).encode(), digest_size=4).hexdigest()
+
+
+def fingerprint(collection: str, value: Json, api_version: str = "") -> str:
+    """A digest that is the same for the body of a write and for the inspected object that results from it."""
+    body = as_object(value)
+    spec = as_object(body.get("Spec") or body.get("Config") or body)
+    if collection == "services":
+        spec = normalized(spec, api_version)
+    elif collection == "containers":
+        spec = {"Image": spec.get("Image")}  # the rest is merged with the image's configuration
+    elif collection in ("networks", "volumes"):
+        spec = {key: spec.get(key) for key in ("Labels", "Internal", "Attachable")}
+    return digest(_comparable(spec))
+
+
+def _comparable(value: Any, key: str = "") -> Any:
+    """Drops zero values, as the engine does, and the targets of networks, whose names it replaces by IDs."""
+    if isinstance(value, list):
+        return sorted(json.dumps(_comparable(item, key), sort_keys=True) for item in value)
+    if not isinstance(value, dict) or key == "Labels":
+        return value
+    ignored = {"Target"} if key == "Networks" else _NOT_COMPARED
+    members = {name: _comparable(member, name) for name, member in value.items() if name not in ignored}
+    return {name: member for name, member in members.items() if member}
+
+
+def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
+    """What stands for the ID of a volume or an image name in a snapshot; empty for anything else."""
+    if collection == "images":
+        return ImageStore(snapshot).resolve(name)[0]
+    volume = _own_volume(snapshot, name) if collection == "volumes" else None
+    return digest((volume.created, volume.driver, volume.labels, volume.options)) if volume else ""
+
+
+def inspected_identity(collection: str, inspected: Json) -> str:
+    """The same as ``planned_identity``, from the engine's response."""
+    body = as_object(inspected)
+    if collection != "volumes" or not body:
+        return str(body.get("Id", "")) if collection == "images" else ""
+    created = rfc3339.parse(body.get("CreatedAt"))
+    return digest((created, body.get("Driver"), as_object(body.get("Labels")), as_object(body.get("Options"))))
+
+
+def _own_volume(snapshot: Snapshot, name: str) -> Volume | None:
+    own = (volume for volume in snapshot.volumes.values() if volume.node_id in ("", snapshot.node_id))
+    return next((volume for volume in own if volume.name == name), None)
 
 
 class Identities:
@@ -28,10 +85,9 @@ class Identities:
 
     async def delete(self, path: str, **more: Any) -> Json:
         """Raises ``ApiError``, with nothing sent, where the object is not the planned one or cannot be looked up."""
-        target = path.partition("?")[0]
-        collection, _, quoted = target.removeprefix("/").partition("/")
+        target, parsed = path.partition("?")[0], ApiCall("DELETE", path).parsed
+        collection, name = parsed.collection, parsed.name
         if collection in ("volumes", "images"):
-            name = unquote(quoted)
             try:
                 current = await self._engine.call("GET", target if collection == "volumes" else f"{target}/json")
                 problem = (self._volume if collection == "volumes" else self._image)(name, current)
@@ -48,17 +104,11 @@ class Identities:
         return response
 
     def _volume(self, name: str, current: Json) -> str:
-        own = (volume for volume in self._planned.volumes.values() if volume.node_id in ("", self._planned.node_id))
-        volume = next((volume for volume in own if volume.name == name), None)
-        if volume is None:
+        planned = planned_identity(self._planned, "volumes", name)
+        if not planned:
             # A cluster volume may be named by its ID, which needs no check.
             return "" if nested(current, "ClusterVolume", "ID") == name else "was created after the plan"
-        same = (
-            rfc3339.parse(nested(current, "CreatedAt")) == volume.created
-            and nested(current, "Driver") == volume.driver
-            and as_object(nested(current, "Labels")) == volume.labels
-            and as_object(nested(current, "Options")) == volume.options
-        )
+        same = inspected_identity("volumes", current) == planned
         # Docker 20.10 reports the last change of a volume's top directory as its creation.
         return "" if same else "was created again or written to after the plan"
 

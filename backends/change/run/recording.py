@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
-from urllib.parse import parse_qsl, unquote
 from uuid import uuid4
 
 from backends import quoting
+from backends.api import Json
 from backends.change.line import redacted_line, render
 from backends.change.request import Request
-from backends.change.run.unfinished import Record, Step, digest
+from backends.change.run.identity import digest, fingerprint, inspected_identity, planned_identity
+from backends.change.run.outcome import id_of
+from backends.change.run.unfinished import Record, State, Step, Tracker
 from backends.change.spec import nested
-from backends.change.steps import ApiCall, Compiled
+from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.change.verbs import verb_of
 from backends.model import Kind
 from backends.redaction import redacted_text
@@ -48,7 +50,7 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
     separable = 1 < len(writes) == len(request.subjects) == len(request.arguments)
     separable = separable and verb_of(request).words[0] != "stack"
     for number, write in enumerate(writes):
-        step = _described(write, prepared, Step(part=part, group=first, what="", line=_stored(request)))
+        step = replace(step_of(write, prepared), part=part, group=first, line=_stored(request))
         if len(writes) == 1:
             step = replace(step, undo=_stored(prepared.plan.undo.request) or _reverse(step))
         elif separable:
@@ -66,18 +68,16 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
         yield step
 
 
-def _described(write: ApiCall, prepared: Prepared, step: Step) -> Step:
-    """Adds what a write does to which object."""
-    path, _, query = write.path.partition("?")
-    collection, _, rest = path.removeprefix("/").partition("/")
-    noun, params = collection.removesuffix("s"), dict(parse_qsl(query))
-    word, action = (rest, "remove") if write.method == "DELETE" else rest.rpartition("/")[::2]
-    name, id, before = unquote(word), "", ""
+def step_of(write: ApiCall, prepared: Prepared) -> Step:
+    """What a write does to which object, without commands."""
+    path = write.parsed
+    collection, name, action, params = path.collection, path.name, path.action, path.params
+    noun, id, before, targets = collection.removesuffix("s"), "", "", prepared.compiled.targets
     if write.is_pull:
         action, name = "pull", params.get("fromImage", "")
     elif action == "create":
         name = str(nested(write.body, "Name") or params.get("name", ""))
-    elif target := next((t for t in prepared.compiled.targets if path == f"{t.place}/update"), None):
+    elif action == "update" and (target := next((t for t in targets if t.kind == noun and name in ("", t.id)), None)):
         name, id, before = target.name, target.id, digest(target.before)
     elif noun in _KINDS:
         id = prepared.bound.get((Kind(noun), name), "")
@@ -86,7 +86,62 @@ def _described(write: ApiCall, prepared: Prepared, step: Step) -> Step:
     node = prepared.entry.node
     where = f" on {prepared.known.node_name(node)}" if node else ""
     what = f"{action} {noun} {name}".strip() + where
-    return replace(step, what=what, node=node, action=action, collection=collection, name=name, id=id, before=before)
+    identity = planned_identity(prepared.known, collection, name) if action == "remove" else ""
+    step = Step(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
+    return replace(step, name=name, id=id, identity=identity, before=before)
+
+
+class WriteRecorder:
+    """Marks the steps of one command as its writes are sent. Implements ``WriteObserver``."""
+
+    def __init__(self, tracker: Tracker, prepared: Prepared, now: Callable[[], float], api_version: str) -> None:
+        self._tracker, self._prepared, self._now, self._api_version = tracker, prepared, now, api_version
+        self._operation = tracker.operation
+        self._previous: dict[int, Step] = {}
+        """The steps of the write in flight, as they were before it."""
+
+    def _positions(self, number: int) -> Sequence[int]:
+        positions, writes = self._tracker.positions, self._prepared.compiled.writes
+        if self._tracker.undoes or len(positions) == len(writes) == 1:
+            return positions
+        if not self._operation.resumed and len(positions) == len(writes):
+            return [positions[number]]
+        # A command that is run again has other writes than the first time.
+        new, steps = step_of(writes[number], self._prepared), self._operation.record.steps
+        return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
+
+    def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
+        """Stores how the write can be recognised, before it is sent."""
+        self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
+        path = write.parsed
+        spec = write.body if target is None else target.previous if "rollback" in path.params else target.after
+        written = fingerprint(path.collection, spec, self._api_version)
+        changed = {}
+        for at, step in self._previous.items():
+            if self._tracker.undoes:
+                marked = replace(step, state=State.UNDOING, reverted=written)
+            else:
+                marked = replace(step, state=State.SENT, after=written, before=digest(target.before) if target else "")
+            changed[at] = replace(marked, time=self._now(), foreign=False)
+        self._operation.update(changed)
+
+    def accepted(self, write: ApiCall, response: Json) -> None:
+        """Notes that the write was made, and the ID of what it created, also for the later steps on that object."""
+        path, steps = write.parsed, self._operation.record.steps
+        state = State.PENDING if self._tracker.undoes else State.DONE
+        changed = {at: replace(steps[at], state=state) for at in self._previous}
+        if path.action == "create" and not write.is_pull:
+            identity = inspected_identity(path.collection, response)
+            created = {(step.collection, step.node, step.name) for step in changed.values()}
+            for at, step in enumerate(steps):
+                if at in changed or (not step.id and (step.collection, step.node, step.name) in created):
+                    id = "" if identity else id_of(response)
+                    changed[at] = replace(changed.get(at, step), id=id, identity=identity)
+        self._operation.update(changed, store=False)
+
+    def rejected(self) -> None:
+        """Notes that the write was not made."""
+        self._operation.update(self._previous, store=False)
 
 
 _KINDS = ("service", "node", "network", "container", "secret", "config")

@@ -16,8 +16,10 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.batch import whole_of
 from backends.change.run.changer import Changer, Prepared, Taken, Tell
+from backends.change.run.identity import digest, fingerprint, inspected_identity
 from backends.change.run.journal import Ending
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.recording import step_of
 from backends.change.run.report import ChangeResult
 from backends.change.run.together import AllOrNone, Part, forgotten, refused, side_by_side
 from backends.change.run.unfinished import (
@@ -28,20 +30,22 @@ from backends.change.run.unfinished import (
     Step,
     Tracker,
     abandoned,
-    digest,
     folder_of,
 )
 from backends.change.spec import as_object, nested
-from backends.change.steps import segment
+from backends.change.steps import image_segments, segment
 from backends.change.story import Story, Together
 from backends.errors import BackendError, NotFound
 from backends.model import Key, Kind
 from backends.state.wording import listing, plural
+from backends.wire import rfc3339
 
 #: Seconds that a step waits for the rollouts of the steps before it, and between two looks.
 _ROLLOUT, _LOOKS = 300.0, 0.5
 #: Seconds that the engine has to tell how far a step got.
 _PROBE = 10.0
+#: Seconds after which a create that was sent no longer takes effect; the managers give up after 20.
+_IN_FLIGHT = 30.0
 #: The state of a container after an action, by the field of its ``State`` that shows it.
 _CONTAINER_STATES = {
     "start": ("Running", True),
@@ -49,7 +53,7 @@ _CONTAINER_STATES = {
     "pause": ("Paused", True),
     "unpause": ("Paused", False),
 }
-_INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers", "volumes")
+_INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers", "volumes", "images")
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,9 +86,10 @@ class Unfinished:
         """(the commands of one way out, in order; what that way cannot do)."""
         steps = list(enumerate(self.record.steps))
         if undo:
-            commands = [Command(s.undo, s, (at,)) for at, s in reversed(steps) if s.state is not State.PENDING]
+            begun = ((at, step) for at, step in reversed(steps) if step.state is not State.PENDING)
+            commands = [Command("" if step.foreign else step.undo, step, (at,)) for at, step in begun]
         else:
-            left = ((at, step) for at, step in steps if step.state is not State.DONE)
+            left = ((at, step) for at, step in steps if step.state is not State.DONE and not _replaced(step))
             groups = (list(members) for _, members in groupby(left, lambda pair: pair[1].group))
             commands = [Command(g[0][1].line, g[0][1], tuple(at for at, _ in g)) for g in groups]
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
@@ -97,13 +102,18 @@ class Unfinished:
                 f"It cannot be finished from here: {listing(impossible)} needs a secret or standard input, which is"
                 " never stored. Undo it, or run the original command again."
             )
+        foreign = listing([*dict.fromkeys(step.name for step in self.record.steps if step.foreign)], 8)
+        note = f"Changed or created by somebody else since, as far as can be told: {foreign}." if foreign else ""
+        if not commands and not undo:
+            return f"Nothing is left to finish. {note}"
         if not commands:
-            return f"It cannot be undone: there is no way back from {listing(impossible)}."
+            return f"It cannot be undone: there is no way back from {listing(impossible)}. {note}".strip()
         parts = [parse_line(command.line) for command in commands]
         if errors := next((part for part in parts if not isinstance(part, Request)), None):
             return f"Its record has a command that cannot be read: {said(errors[0])}"
         title = self.record.title
         know = [f"Cannot be undone: {listing(impossible, 8)}."] if impossible else []
+        know += [note] if note else []
         if undo and (lost := [c.step.name for c in commands if c.step.collection in ("secrets", "configs")]):
             know.append(f"The content of {listing(lost, 8)} is lost.")
         if not undo and any(command.line.startswith("docker stack deploy") for command in commands):
@@ -116,6 +126,11 @@ class Unfinished:
             unfinished=self,
             undo=undo,
         )
+
+
+def _replaced(step: Step) -> bool:
+    """Tells whether the name that a step removes belongs to another volume or image by now."""
+    return step.foreign and step.action == "remove" and step.collection in ("volumes", "images")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -152,35 +167,96 @@ async def _inspect(changer: Changer, step: Step, word: str) -> dict[str, object]
     """The object of a step by ID or name; ``None`` where there is none. Raises ``BackendError``."""
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
-    tail = {"containers": "/json", "services": "?insertDefaults=false"}.get(step.collection, "")
+    word = image_segments(word) if step.collection == "images" else segment(word)
+    tail = {"containers": "/json", "images": "/json", "services": "?insertDefaults=false"}.get(step.collection, "")
     try:
-        return as_object(await engine.call("GET", f"/{step.collection}/{segment(word)}{tail}"))
+        return as_object(await engine.call("GET", f"/{step.collection}/{word}{tail}"))
     except NotFound:
         return None
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
     """The step with the state that the engine tells; unchanged where it cannot."""
-    if step.state not in (State.SENT, State.UNDOING) or step.collection not in _INSPECTED or not step.name:
+    in_flight = step.state in (State.SENT, State.UNDOING)
+    # The response with the ID was lost, or the name may belong to another volume or image by now.
+    unidentified = (step.action, step.state) == ("create", State.DONE) and not (step.id or step.identity)
+    by_identity = step.action == "remove" and step.state is not State.DONE and bool(step.identity)
+    if not (in_flight or unidentified or by_identity) or step.collection not in _INSPECTED or not step.name:
         return step
-    # What is created, or created again by an undo, has an ID that was not heard of.
-    by_name = (step.action, step.state) in (("create", State.SENT), ("remove", State.UNDOING))
+    creates = unidentified or (step.action, step.state) in (("create", State.SENT), ("remove", State.UNDOING))
     try:
         async with asyncio.timeout(_PROBE):
-            current = await _inspect(changer, step, step.name if by_name else step.id or step.name)
+            current = await _inspect(changer, step, step.name if creates else step.id or step.name)
     except (BackendError, TimeoutError):
         return step
+    step = replace(step, foreign=False)
     if step.action in ("create", "remove"):
+        if current is not None and creates:
+            if not _is_our_creation(step, current):
+                return replace(step, foreign=True)
+            id = str(current.get("ID") or current.get("Id") or "")
+            step = replace(step, id=id, identity=inspected_identity(step.collection, current))
+        elif current is not None and step.identity not in ("", inspected_identity(step.collection, current)):
+            return replace(step, foreign=True)
         done = (current is None) == (step.action == "remove")
     elif step.action == "update" and step.collection != "containers" and current is not None:
-        done = digest(current.get("Spec")) != step.before
+        written = fingerprint(step.collection, current)
+        if digest(current.get("Spec")) == step.before or (step.state is State.UNDOING and written == step.reverted):
+            done = False
+        elif written == step.after:
+            done = True
+        else:
+            return replace(step, foreign=True)
     elif step.action in _CONTAINER_STATES:
         field, value = _CONTAINER_STATES[step.action]
         done = current is not None and nested(current, "State", field) is value
     else:
         return step
-    id = str(current.get("ID") or current.get("Id") or "") if current is not None else ""
-    return replace(step, state=State.DONE if done else State.PENDING, id=id or step.id)
+    return replace(step, state=State.DONE if done else State.PENDING)
+
+
+def _is_our_creation(step: Step, current: dict[str, object]) -> bool:
+    """Tells whether an object is as the step's write described it, and was created when that was sent."""
+    created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
+    expected = step.reverted if step.state is State.UNDOING else step.after
+    in_time = created is not None and created <= step.time + _IN_FLIGHT
+    return in_time and fingerprint(step.collection, current) == expected
+
+
+async def _conflict(changer: Changer, recovery: Recovery, command: Command, prepared: Prepared) -> str:
+    """Says how a planned command would destroy somebody else's work; empty where it would not."""
+    step, steps = command.step, recovery.unfinished.record.steps
+    ours = {steps[at].target for at in command.positions}
+    for write in prepared.compiled.writes:
+        if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:
+            return (
+                f"it would {removal.what}, which is not an object of the interrupted change; discard the record, and"
+                " run the command again if that is intended"
+            )
+        if "rollback" in write.parsed.params:
+            current = await _inspect(changer, step, step.id) or {}
+            if recovery.undo:
+                same = digest(current.get("PreviousSpec")) == step.before
+                same = same and fingerprint(step.collection, current) == step.after
+            else:
+                same = digest(current.get("Spec")) == step.before
+            if not same:
+                return f"{step.name} was changed again since: a rollback would not restore its earlier version"
+    return ""
+
+
+def _changed_since(record: Record, parts: Sequence[Part]) -> list[str]:
+    """Names of the objects that the parts update, and that are not as the interrupted change found or left them."""
+    names = []
+    to_create = {step.target for step in record.steps if step.action == "create" and step.state is not State.DONE}
+    for target in (target for _, prepared in parts for target in prepared.compiled.targets):
+        steps = [step for step in record.steps if step.id == target.id and (step.before or step.after)]
+        known = {value for step in steps for value in (step.before, step.after, step.reverted)}
+        collection = f"{target.kind}s"
+        changed = steps and not known & {digest(target.before), fingerprint(collection, target.before)}
+        if changed or (collection, target.name) in to_create:
+            names.append(target.name)
+    return list(dict.fromkeys(names))
 
 
 async def _plan(changer: Changer, recovery: Recovery, command: Command, request: Request) -> Part | str:
@@ -189,19 +265,17 @@ async def _plan(changer: Changer, recovery: Recovery, command: Command, request:
     creates = step.action == ("remove" if recovery.undo else "create")
     meant = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
     try:
-        if recovery.undo and command.line.startswith("docker service rollback"):
-            current = await _inspect(changer, step, step.id)
-            if current is not None and digest(current.get("PreviousSpec")) != step.before:
-                return f"{step.name} was changed again since: a rollback would not restore its earlier version"
         request = replace(request, node=step.node if step.node in changer.cluster.snapshot.nodes else request.node)
         at = await changer.at(request)
         around = _in_folder(at.surroundings, recovery.unfinished.record.folder)
         prepared = await at.prepare(request, around, meant=meant)
+        if not isinstance(prepared, Prepared):
+            return said(prepared[0])
+        return await _conflict(changer, recovery, command, prepared) or (at, prepared)
     except BadCommand as error:
         return said(error.errors[0])
     except BackendError as error:
         return str(error)
-    return (at, prepared) if isinstance(prepared, Prepared) else said(prepared[0])
 
 
 def _in_folder(around: Surroundings, folder: str) -> Surroundings:
@@ -223,6 +297,8 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
         for command, part in zip(commands, planned, strict=True)
         if isinstance(part, str)
     ]
+    if changed := _changed_since(recovery.unfinished.record, parts):
+        later.append(f"This may overwrite what somebody else has changed in {listing(changed, 8)} since.")
     plan = replace(
         whole.plan,
         title=story.title,
@@ -262,7 +338,8 @@ class Recovering(AllOrNone):
             return refused(recovery, f"{recovery.story.title}: {' '.join(failures)}{kept}")
         seconds = self.changer.clock.monotonic() - begun
         sentence = f"{recovery.done} in {max(1, round(seconds))} s"
-        if impossible := change.commands(undo=recovery.undo)[1]:
+        skipped = [step.what for step in change.record.steps if _replaced(step) and not recovery.undo]
+        if impossible := change.commands(undo=recovery.undo)[1] + skipped:
             sentence += f", except: {listing(impossible, 8)}"
         return ChangeResult(Ending.DONE, sentence, Outcome(recovery, OutcomeState.DONE, sentence), seconds)
 

@@ -6,6 +6,7 @@ import contextlib
 import json
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
+from typing import Protocol
 
 from backends.api import Json
 from backends.change.request import Request
@@ -43,6 +44,19 @@ Pull = Callable[[ApiCall], Awaitable[Json]]
 """Sends a pull, which is answered line by line."""
 
 
+class WriteObserver(Protocol):
+    """Follows the writes of a command. Neither ``accepted`` nor ``rejected`` follows one whose result is unknown."""
+
+    def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
+        """The write with this index is about to be sent."""
+
+    def accepted(self, write: ApiCall, response: Json) -> None:
+        """It was made."""
+
+    def rejected(self) -> None:
+        """It was not made."""
+
+
 async def _nothing() -> None:
     return None
 
@@ -57,6 +71,7 @@ async def send(
     journal: Journal | None = None,
     entry: JournalEntry | None = None,
     pull: Pull | None = None,
+    observer: WriteObserver | None = None,
 ) -> Outcome:
     """Sends the writes of a compiled request, one after the other.
 
@@ -65,7 +80,7 @@ async def send(
     goes wrong is in the outcome; raises ``ReadOnly``, and ``OSError`` where the journal cannot be written: then nothing
     was sent.
     """
-    sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull)
+    sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer)
     if not compiled.writes:
         return await sender.send()
     if journal is None or entry is None:
@@ -126,10 +141,16 @@ class _Sender:
     """Sends one change."""
 
     def __init__(
-        self, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock, pull: Pull | None
+        self,
+        compiled: Compiled,
+        engine: Lookup,
+        reconnect: Reconnect,
+        clock: Clock,
+        pull: Pull | None,
+        observer: WriteObserver | None,
     ) -> None:
         self._compiled, self._engine, self._pull = compiled, engine, pull
-        self._reconnect, self._clock = reconnect, clock
+        self._reconnect, self._clock, self._observer = reconnect, clock, observer
         self._done: list[ApiCall] = []
         self._answers: list[Json] = []
         self._refused: list[BackendError] = []
@@ -157,10 +178,10 @@ class _Sender:
             return outcome  # the change itself is done
 
     async def _send_all(self) -> Outcome:
-        for step in self._compiled.writes:
+        for number, step in enumerate(self._compiled.writes):
             path = step.path.partition("?")[0]
             target = next((one for one in self._compiled.targets if path == f"{one.place}/update"), None)
-            ended = await self._one(self._with_new_ids(step), target)
+            ended = await self._observed(number, self._with_new_ids(step), target)
             if ended is not None:
                 return ended
             if step.id_file:
@@ -168,6 +189,18 @@ class _Sender:
         if self._refused:
             return self._refusal(self._refused[0])
         return self._outcome(OutcomeState.DONE, self._said)
+
+    async def _observed(self, number: int, step: ApiCall, target: SpecChange | None) -> Outcome | None:
+        if self._observer is None:
+            return await self._one(step, target)
+        done = len(self._done)
+        self._observer.sending(number, step, target)
+        outcome = await self._one(step, target)
+        if len(self._done) > done:
+            self._observer.accepted(step, self._answers[-1])
+        elif outcome is None or outcome.state is not OutcomeState.UNKNOWN:
+            self._observer.rejected()
+        return outcome
 
     def _write_id(self, path: str, id: str) -> None:
         """Never replaces a file, even one that appeared after the plan."""

@@ -8,12 +8,10 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import json
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from hashlib import blake2b
 from pathlib import Path
 from typing import Self
 
@@ -23,7 +21,6 @@ from backends import folders
 from backends.change.run.journal import Journal, whereabouts
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.shutdown import FOLDER, Running, running
-from backends.change.steps import Compiled
 from backends.model import Snapshot
 
 FORMAT = 1
@@ -62,11 +59,26 @@ class Step:
     name: str = ""
     id: str = ""
     """ID of its object, once that is known."""
+    identity: str = ""
+    """Stands for the ID of a volume or an image name."""
     before: str = ""
     """Digest of the spec that an update replaces."""
+    after: str = ""
+    """Fingerprint of what it wrote; empty until it is sent."""
+    reverted: str = ""
+    """Fingerprint of what its undo wrote."""
+    time: float = 0.0
+    """When it, or its undo, was last sent, in seconds since the epoch."""
+    foreign: bool = False
+    """Its object was found neither as it was before nor as this step leaves it."""
     parallel: bool = False
     """It is sent together with its neighbours of the same kind."""
     state: State = State.PENDING
+
+    @property
+    def target(self) -> tuple[str, str]:
+        """Its object, as exactly as that is known."""
+        return self.collection, self.identity or self.id or self.name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -93,11 +105,6 @@ class Record:
     def half_done(self) -> bool:
         """False where all steps are done, or none."""
         return {step.state for step in self.steps} not in ({State.DONE}, {State.PENDING})
-
-
-def digest(spec: object) -> str:
-    """Long enough to tell that a spec is another one, and too short to tell what it was."""
-    return blake2b(json.dumps(spec, sort_keys=True).encode(), digest_size=4).hexdigest()
 
 
 def folder_of(journal: Journal) -> Path | None:
@@ -162,10 +169,11 @@ class Operation:
     def __init__(self, record: Record, folder: Path | None, *, resumes: Record | None = None) -> None:
         """``resumes`` is the stored record that it takes over; entering raises ``InUse`` where that is not possible."""
         self.record, self._resumes = record, resumes
+        self.resumed = resumes is not None
         self._path = folder / f"{record.id}.json" if folder is not None else None
         self._descriptor: int | None = None
         self.running = Running(record.title)
-        self.keep = resumes is not None
+        self.keep = self.resumed
         """Keeps the record of a half-done change, although that came to an end."""
 
     def __enter__(self) -> Self:
@@ -205,10 +213,12 @@ class Operation:
         """The tracker for the command that makes a part, or undoes it."""
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
-    def update(self, changed: dict[int, Step]) -> None:
-        """Replaces steps by their position, and stores the record."""
+    def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
+        """Replaces steps by their position. Without ``store``, the file follows with the next update."""
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
+        if not store:
+            return
         if all(step.state is State.DONE for step in steps):
             self.discard()
             self.running.finished.set()
@@ -225,34 +235,9 @@ class Tracker:
     positions: Sequence[int]
     undoes: bool = False
 
-    @contextlib.contextmanager
-    def sending(self, compiled: Compiled) -> Iterator[None]:
-        """Around the sending; an ``OSError`` of the journal means that nothing was sent."""
-        before = self._steps
-        specs = {} if self.undoes else {target.id: digest(target.before) for target in compiled.targets}
-        state = State.UNDOING if self.undoes else State.SENT
-        self.operation.update(
-            {at: replace(step, state=state, before=specs.get(step.id, step.before)) for at, step in before.items()}
-        )
-        try:
-            yield
-        except OSError:
-            self.operation.update(before)
-            raise
-
     def sent(self, outcome: Outcome) -> None:
-        """Records the outcome. Of a command that was partly done, or not answered, the engine is asked later."""
-        if outcome.state is OutcomeState.UNKNOWN:
-            self.operation.keep = True
-            return
-        done = outcome.state is OutcomeState.DONE
-        if done or not outcome.done:
-            state = State.DONE if done is not self.undoes else State.PENDING
-            created = outcome.ids[0] if len(outcome.ids) == len(self.positions) == 1 else ""
-            self.operation.update(
-                {at: replace(step, state=state, id=created or step.id) for at, step in self._steps.items()}
-            )
-
-    @property
-    def _steps(self) -> dict[int, Step]:
-        return {at: self.operation.record.steps[at] for at in self.positions}
+        """Records the outcome. About a write that got no response, the engine is asked later."""
+        self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
+        done = self.positions if outcome.state is OutcomeState.DONE else ()
+        state, steps = State.PENDING if self.undoes else State.DONE, self.operation.record.steps
+        self.operation.update({at: replace(steps[at], state=state) for at in done})

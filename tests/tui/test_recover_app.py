@@ -1,0 +1,39 @@
+"""The prompt at start-up after a change was interrupted, on the simulated engine."""
+
+from __future__ import annotations
+
+import pytest
+
+from backends.cluster import EngineCluster
+from backends.contexts import EndpointSpec
+from backends.engine.client import SdkEngine
+from backends.transport.base import transport_for
+from tests.contract.test_changer_contract import Desk, desk
+from tests.contract.test_recover import Interruption
+from tests.tui.stage import make_app
+from tests.tui.test_changing_app import Stage
+
+__all__ = ["desk"]
+
+
+@pytest.mark.parametrize(("key", "way", "size"), [("f", "Finish", (80, 24)), ("u", "Undo", (160, 48))])
+async def test_the_next_start_offers_to_finish_or_undo(
+    desk: Desk, monkeypatch: pytest.MonkeyPatch, key: str, way: str, size: tuple[int, int]
+) -> None:
+    for name in ("one", "two"):
+        await desk.changer.take(await desk.prepare(f"service create -d --name {name} --replicas 0 nginx"))
+    prepared = await desk.prepare("service scale -d one=1 two=1")
+    await Interruption(desk, monkeypatch, 2, arrives=False).kill(desk.changer.take(prepared))
+    records = desk.path.parent / "unfinished"
+    engine = SdkEngine(transport_for(EndpointSpec(f"unix://{desk.server.socket_path}")))
+    app = make_app(cluster=EngineCluster(engine), journal=desk.path, clock=desk.changer.now)
+    async with app.run_test(size=size) as pilot:
+        stage = Stage(app, pilot, desk.server)
+        await stage.see("Unfinished: Scale")
+        await stage.see("1 of 2 steps done")
+        await pilot.press(key)
+        await stage.see(f"{way}: Scale")
+        assert (stage.replicas("one"), stage.replicas("two")) == (1, 0)
+        await pilot.press("y")
+        await stage.until(lambda: not any(records.iterdir()), "the removal of the record")
+        assert stage.replicas("one") == stage.replicas("two") == (1 if key == "f" else 0)

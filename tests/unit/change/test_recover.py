@@ -1,0 +1,179 @@
+"""Recovery tells the writes of an interrupted change from those of other people, on the simulated engine."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import time
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from backends.change.run.batch import Batch, prepare_all
+from backends.change.run.recovery import prepare_recovery
+from backends.change.run.unfinished import State, abandoned, folder_of
+from backends.change.steps import ApiCall, ParsedPath
+from tests.contract.test_changer_contract import Desk, desk
+from tests.contract.test_recover import Interruption, _made, _planned, _request, _unfinished
+
+__all__ = ["desk"]
+Patch = pytest.MonkeyPatch
+LOCAL = "docker -H ssh://manager-1"
+
+
+async def plan(desk: Desk, *lines: str) -> Batch:
+    lines = tuple(f"{LOCAL} {line}" if line.startswith(("volume", "image")) else line for line in lines)
+    batch = await prepare_all(desk.changer, [_request(line) for line in lines], meant=())
+    assert isinstance(batch, Batch), batch
+    return batch
+
+
+async def run(desk: Desk, *lines: str) -> None:
+    for line in lines:
+        outcome = await desk.changer.take((await plan(desk, line)).parts[0][1])
+        assert outcome.done, outcome.sentence
+
+
+async def kill(desk: Desk, patch: Patch, number: int, *lines: str, arrives: bool = False) -> None:
+    batch = await plan(desk, *lines)
+    # Planning a deploy posts too, so writes are counted from here.
+    await Interruption(desk, patch, number, arrives=arrives).kill(batch.apply(lambda _: None))
+
+
+def deploy(desk: Desk, version: str) -> str:
+    if shutil.which("docker") is None:
+        pytest.skip("needs the docker CLI")
+    service = {"image": "nginx", "environment": {"V": version}, "deploy": {"replicas": 0}}
+    file = desk.path.with_name("stack.yml")
+    file.write_text(json.dumps({"version": "3.8", "services": dict.fromkeys("abc", service)}))
+    return f"stack deploy --detach --resolve-image never -c {file} s"
+
+
+def env(desk: Desk, name: str) -> list[str]:
+    return sorted(desk.spec(name)["TaskTemplate"]["ContainerSpec"].get("Env") or ())
+
+
+async def problem(desk: Desk, *, undo: bool) -> str:
+    request = (await _unfinished(desk)).request(undo=undo)
+    assert not isinstance(request, str), request
+    errors = await prepare_recovery(desk.changer, request)
+    assert isinstance(errors, tuple)
+    return errors[0].sentence
+
+
+async def undo_lines(desk: Desk) -> list[str]:
+    return [command.line for command in (await _unfinished(desk)).commands(undo=True)[0]]
+
+
+async def volumes(desk: Desk) -> set[str]:
+    response: Any = await desk.cluster.engine.call("GET", "/volumes")
+    return {volume["Name"] for volume in response["Volumes"]}
+
+
+@pytest.mark.parametrize("theirs", ["s_b", "s_c"], ids=["in flight", "never sent"])
+async def test_undo_keeps_the_update_of_a_colleague(desk: Desk, monkeypatch: Patch, theirs: str) -> None:
+    await run(desk, deploy(desk, "1"))
+    await kill(desk, monkeypatch, 2, deploy(desk, "2"))
+    (record,), _ = abandoned(folder_of(desk.changer.journal))
+    assert [step.state for step in record.steps] == [State.DONE, State.SENT, State.PENDING]
+    await run(desk, f"service update -d --env-add THEIRS=1 {theirs}")
+    assert f"somebody else has changed in {theirs} since" in str((await _planned(desk, undo=False)).whole.plan.know)
+    assert (await _made(await _planned(desk, undo=True))).good
+    assert (env(desk, "s_a"), env(desk, theirs)) == (["V=1"], ["THEIRS=1", "V=1"])
+
+
+async def test_an_update_that_arrived_is_recognised(desk: Desk, monkeypatch: Patch) -> None:
+    await run(desk, deploy(desk, "1"))
+    await kill(desk, monkeypatch, 2, deploy(desk, "2"), arrives=True)
+    assert "somebody else" not in str((await _planned(desk, undo=False)).whole.plan.know)
+    assert await undo_lines(desk) == ["docker service rollback s_b", "docker service rollback s_a"]
+
+
+async def test_undo_keeps_an_update_that_followed_a_rollback_of_ours(desk: Desk, monkeypatch: Patch) -> None:
+    await run(desk, deploy(desk, "1"))
+    await kill(desk, monkeypatch, 2, deploy(desk, "2"))
+    await run(desk, "service rollback -d s_a", "service update -d --env-add THEIRS=1 s_a")
+    assert "changed again since" in await problem(desk, undo=True)
+
+
+@pytest.mark.parametrize("theirs", ["s_b", "s_c"], ids=["in flight", "never sent"])
+async def test_a_service_of_the_same_name_is_not_adopted(desk: Desk, monkeypatch: Patch, theirs: str) -> None:
+    await kill(desk, monkeypatch, 3, deploy(desk, "1"))
+    await run(desk, f"service create -d --replicas 0 --name {theirs} nginx")
+    assert await undo_lines(desk) == ["docker service rm s_a", "docker network rm s_default"]
+
+
+@pytest.mark.parametrize(("age", "ours"), [(0, True), (600, False)])
+async def test_an_equal_object_is_ours_only_if_created_in_time(
+    desk: Desk, monkeypatch: Patch, age: int, ours: bool
+) -> None:
+    desk.changer = replace(desk.changer, now=lambda: time.time() - age)
+    await kill(desk, monkeypatch, 1, "volume create a", "volume create b")
+    await run(desk, "volume create a")
+    assert await undo_lines(desk) == ([f"{LOCAL} volume rm a"] if ours else [])
+
+
+@pytest.mark.parametrize("changed", [False, True])
+async def test_finish_rolls_back_only_the_planned_version(desk: Desk, monkeypatch: Patch, changed: bool) -> None:
+    await run(desk, deploy(desk, "1"))
+    await run(desk, deploy(desk, "2"))
+    await kill(desk, monkeypatch, 1, "service rollback -d s_a", "service rollback -d s_b", arrives=True)
+    if changed:
+        await run(desk, "service update -d --env-add THEIRS=1 s_b")
+        assert "changed again since" in await problem(desk, undo=False)
+    else:
+        assert (await _made(await _planned(desk, undo=False))).good
+        assert env(desk, "s_a") == env(desk, "s_b") == ["V=1"]
+
+
+@pytest.mark.parametrize("name", ["a", "b"], ids=["in flight", "never sent"])
+async def test_finish_keeps_a_volume_that_was_created_again(desk: Desk, monkeypatch: Patch, name: str) -> None:
+    await run(desk, *(f"volume create {name}" for name in "abc"))
+    await kill(desk, monkeypatch, 1, "volume rm a b c", arrives=True)
+    await run(desk, *(["volume rm b"] if name == "b" else []), f"volume create --label new=1 {name}")
+    end = await _made(await _planned(desk, undo=False))
+    assert end.good
+    assert f"except: remove volume {name}" in end.text
+    assert await volumes(desk) & {*"abc"} == {name}
+
+
+async def test_undo_keeps_a_volume_that_was_created_again(desk: Desk, monkeypatch: Patch) -> None:
+    await kill(desk, monkeypatch, 2, "volume create a", "volume create b")
+    await _planned(desk, undo=True)
+    await run(desk, "volume rm a", "volume create --label new=1 a")
+    assert "not an object of the interrupted change" in await problem(desk, undo=True)
+
+
+async def test_finish_keeps_a_name_that_moved_to_another_image(desk: Desk, monkeypatch: Patch) -> None:
+    images: Any = await desk.cluster.engine.call("GET", "/images/json")
+    old, new = (image["Id"] for image in images[:2])
+    await run(desk, *(f"image tag {old} team/app:{tag}" for tag in "abc"))
+    await kill(desk, monkeypatch, 1, "image rm team/app:a team/app:b team/app:c", arrives=True)
+    await run(desk, f"image tag {new} team/app:b")
+    assert (await _made(await _planned(desk, undo=False))).good
+    listed = json.dumps(await desk.cluster.engine.call("GET", "/images/json"))
+    assert [tag for tag in "abc" if f"team/app:{tag}" in listed] == ["b"]
+
+
+async def test_finish_of_a_stack_removal_keeps_a_later_deploy(desk: Desk, monkeypatch: Patch) -> None:
+    await run(desk, deploy(desk, "1"))
+    await kill(desk, monkeypatch, 2, "stack rm s")
+    await _planned(desk, undo=False)
+    await run(desk, deploy(desk, "1"))
+    assert "not an object of the interrupted change" in await problem(desk, undo=False)
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "expected"),
+    [
+        ("POST", "/services/create", ("services", "", "create", {})),
+        ("POST", "/services/x/update?version=7", ("services", "x", "update", {"version": "7"})),
+        ("POST", "/swarm/update", ("swarm", "", "update", {})),
+        ("POST", "/images/team/app:1/tag?repo=a%2Fb", ("images", "team/app:1", "tag", {"repo": "a/b"})),
+        ("DELETE", "/images/team/create?force=1", ("images", "team/create", "remove", {"force": "1"})),
+        ("DELETE", "/volumes/a%20b", ("volumes", "a b", "remove", {})),
+    ],
+)
+def test_the_path_of_a_write_is_parsed(method: str, path: str, expected: tuple[str, str, str, dict[str, str]]) -> None:
+    assert ApiCall(method, path).parsed == ParsedPath(*expected)
