@@ -32,7 +32,7 @@ from backends.change.run.unfinished import (
     abandoned,
     folder_of,
 )
-from backends.change.spec import as_object, nested
+from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import image_segments, segment
 from backends.change.story import Story, Together
 from backends.errors import BackendError, NotFound
@@ -163,7 +163,7 @@ def discard(changer: Changer, change: Unfinished) -> None:
         operation.discard()
 
 
-async def _inspect(changer: Changer, step: Step, word: str) -> dict[str, object] | None:
+async def _inspect(changer: Changer, step: Step, word: str) -> Spec | None:
     """The object of a step by ID or name; ``None`` where there is none. Raises ``BackendError``."""
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
@@ -215,7 +215,7 @@ async def _probed(changer: Changer, step: Step) -> Step:
     return replace(step, state=State.DONE if done else State.PENDING)
 
 
-def _is_our_creation(step: Step, current: dict[str, object]) -> bool:
+def _is_our_creation(step: Step, current: Spec) -> bool:
     """Tells whether an object is as the step's write described it, and was created when that was sent."""
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
     expected = step.reverted if step.state is State.UNDOING else step.after
