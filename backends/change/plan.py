@@ -193,6 +193,9 @@ def preview(
 
 def _limited(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
     """An undo that promises nothing back which the prediction says is gone."""
+    kinds = {effect.kind for effect in effects if effect.certain}
+    if {"container", "task"} <= kinds:
+        return Undo(note="none: the swarm does not take a task's container back")
     if undo.request is None:
         return undo
     if any((e.action, e.kind, e.certain) == (Action.REMOVE, "container", True) for e in effects):

@@ -182,13 +182,19 @@ def _of_volumes(before, after):
         ended = is_active(task) and not (task["ID"] in after.tasks and is_active(after.tasks[task["ID"]]))
         succeeded = (
             "JobIteration" not in task
-            and task["Status"]["State"] == "complete"
+            and _holds_its_slot(task)
             and newest[_slot(task)] == task["ID"]
             and _slot(task) in slots
         )
         for name in filter(_GENERATED.fullmatch, container["Mounts"]) if ended or succeeded else ():
             if (node, id) in after.containers or (node, name) not in after.volumes:
                 yield Fact("release", "volume", name, node)
+
+
+def _holds_its_slot(task):
+    """It has ended, and its restart policy has left it at that."""
+    never = task["Spec"].get("RestartPolicy", {}).get("Condition") == "none"
+    return not is_active(task) and (never or task["Status"]["State"] == "complete")
 
 
 def _slot(task):

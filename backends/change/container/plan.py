@@ -20,6 +20,7 @@ from backends.change.names import find_container, find_service
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import lost_volumes
 from backends.change.predict.tasks import will_restart
+from backends.change.predict.volumes import is_generated
 from backends.change.pruning import matcher
 from backends.change.request import ManyNamed
 from backends.change.spec import as_object, nested
@@ -117,7 +118,12 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
     ):
         stays.append(f"network {listing(networks)}")
     facts = (("stays", ", ".join(stays)),) if stays else ()
-    return Story(title("Remove container", request.names, snapshot), tuple(lines), facts=facts)
+    # Without its container, no task finds an anonymous volume again.
+    orphaned = [
+        m.destination for c in found if c.service_id for m in c.mounts if m.name in names and is_generated(m.name)
+    ]
+    know = (f"The next task starts with an empty {listing(orphaned)}.",) if orphaned else ()
+    return Story(title("Remove container", request.names, snapshot), tuple(lines), know=know, facts=facts)
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | None) -> Story:

@@ -58,8 +58,9 @@ def acted(
         yield from (
             replace(e, container="") if e.container == id else e for e in tasks.container_ended(task_id, snapshot)
         )
-        with_volumes = params.get("v") or (running and host.get("AutoRemove"))
-        yield replace(effect(Action.REMOVE), container=id if with_volumes else "")
+        yield replace(effect(Action.REMOVE), container=id if params.get("v") else "")
+        if running and host.get("AutoRemove") and not params.get("v"):  # the engine's own removal may come first
+            yield replace(effect(Action.REMOVE), container=id, certain=False)
     elif act in ("start", "restart") and not running:
         yield effect(Action.START)
     elif act == "restart":

@@ -69,6 +69,10 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
     for effect in effects:
         if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note:
             yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."
+        elif effect.kind == "previous spec":
+            yield f"The last update of {effect.name} is paused: after this write, a rollback returns to its spec."
+        elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
+            yield f"{effect.name} runs on outside the swarm's control. docker service update --force restarts tasks."
         elif effect.action is Action.UNKNOWN and effect.kind != "volume":
             yield f"Unknown effect: {effect.note}."
     if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
@@ -86,6 +90,6 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
                 nodes = listing(sorted({effect.node for effect in group}))
                 yield f"The data in {names} stays on {nodes}: {owners} moves without it."
             else:
-                yield f"{owners} may restart on another node, without the data in {names}."
+                yield f"{owners} may start on another node, without the data in {names}."
     if stranded := [effect.name for effect in effects if effect.action is Action.EVICT]:
         yield f"No other node fits {listing(stranded)}: {'it stays' if len(stranded) == 1 else 'they stay'} pending."

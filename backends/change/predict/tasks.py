@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from backends.change.node.drain import local_data
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.spec import Spec, as_object
-from backends.model import Mode, Node, Service, Snapshot, Task
+from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.placement import placement
 from backends.state.relations import relations
@@ -139,12 +139,16 @@ def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, mov
         action = Action.MOVE if elsewhere else Action.EVICT
     effect = _effect(action, task, service, snapshot, delayed=_history_limit(service, snapshot) not in (0, 1))
     yield effect
-    for mount in data if elsewhere else ():
+    yield from _abandoned(data if elsewhere else (), effect.name, effect.node, certain=moves)
+    yield from _reaped(slot, snapshot)
+
+
+def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: bool) -> Iterator[PredictedEffect]:
+    for mount in data:
         if mount.source:
             yield PredictedEffect(
-                Action.ABANDON, mount.type, mount.source, "", effect.node, effect.name, mount.target, certain=moves
+                Action.ABANDON, mount.type, mount.source, "", node, owner, mount.target, certain=certain
             )
-    yield from _reaped(slot, snapshot)
 
 
 def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
@@ -200,6 +204,8 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
                 yield from _deleted((task,), old, snapshot)
                 yield from _maybe(_deleted([past for past in slot.tasks if past is not task], old, snapshot))
         yield from _started(new, wanted - len(held))
+        if wanted and not held and len(placement(new, snapshot).fitting) > 1:  # its data may be on any node
+            yield from _abandoned(local_data(new, snapshot), new.name, "", certain=False)
         for slot in slots:
             if holder(slot) is None:
                 yield from _maybe(_deleted(slot.tasks, old, snapshot))

@@ -18,7 +18,10 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import filters, query, segment
 from backends.model import MountSpec, Service
 
-_GENERATED_NAME = re.compile(r"[0-9a-f]{64}")
+
+def is_generated(name: str) -> bool:
+    """Whether a volume's name is one that the engine makes up."""
+    return re.fullmatch(r"[0-9a-f]{64}", name) is not None
 
 
 def mounts_of(host_config: Spec) -> list[MountSpec]:
@@ -117,7 +120,7 @@ def _volume_names(container: Spec) -> list[str]:
 
 async def _anonymous(container: Spec, effect: PredictedEffect, inspector: Inspector) -> Iterator[Spec]:
     """A generated name is not enough: a volume that was mounted by that name counts as named."""
-    generated = {name for name in _volume_names(container) if _GENERATED_NAME.fullmatch(name)}
+    generated = {name for name in _volume_names(container) if is_generated(name)}
     service = _service(effect, inspector)
     if service is not None:
         generated -= {mount.source for mount in service.mounts}

@@ -124,6 +124,8 @@ class _Predictor:
         effects = list(tasks.updated(old, self._written(after, old.id), update, snapshot))
         if fields := changed_fields(before, after):
             effects.insert(0, PredictedEffect(Action.CHANGE, "service", old.name, old.id, fields=fields))
+        if not rollback and previous and old.update is not None and old.update.state == "paused":
+            effects.append(PredictedEffect(Action.REMOVE, "previous spec", old.name, old.id, recoverable=True))
         if rollback and old.is_rolled_back:
             effects.append(PredictedEffect(Action.REVERT, "service", old.name, old.id))
         return effects

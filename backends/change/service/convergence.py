@@ -159,7 +159,9 @@ def _under_way(state: str, service: Service, watch: Watch, facts: _Facts) -> Con
         return Convergence(Progress.ROLLED_BACK, sentence, *facts)
     if state in ("paused", "rollback_paused"):
         sentence = _because(f"The {word} of {service.name} paused.", service, failures)
-        return Convergence(Progress.PAUSED, sentence, *facts)
+        # The swarm drops the previous spec when it rolls back by itself, and a second rollback would undo the first.
+        hint = "Fix the cause; docker service update --force then continues." if state == "rollback_paused" else ""
+        return replace(Convergence(Progress.PAUSED, sentence, *facts), hint=hint)
     if state == "rollback_completed":
         return Convergence(Progress.CONVERGED, f"{service.name} is rolled back.", *facts)
     return Convergence(Progress.WORKING, f"{service.name} is {word}: {running} of {wanted} tasks replaced.", *facts)

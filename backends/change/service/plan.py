@@ -258,7 +258,7 @@ def rollback(request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compi
         counts = task_counts(compiled.effects)
         if service is not None and service.mode is Mode.REPLICATED and (counts[Action.STOP] or counts[Action.START]):
             scaled = Counter({action: counts[action] for action in (Action.STOP, Action.START)})
-            lines.append(f"It had another number of replicas: {task_summary(scaled)}.")
+            lines.append(f"To reach the replicas of that spec, {task_summary(scaled)}.")
         if changed_words := [words(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields]:
             facts.append(("changes", listing(changed_words, 8)))
     # The engine swaps the two specs: a second rollback undoes the first one.

@@ -10,15 +10,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace as changed
 
-from backends.change.plan import Verdict
-from backends.change.predict import tasks
-from backends.change.predict.effects import Action, Danger
+from backends.change.plan import Verdict, preview
+from backends.change.predict import containers, tasks
+from backends.change.predict.effects import Action, Danger, danger_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.predict.writes import predicted
 from backends.change.steps import ApiCall, Compiled
 from backends.errors import NotFound, Unreachable
-from backends.model import MountSpec
+from backends.model import MountSpec, UpdateStatus
 from backends.state.wording import differing
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.world import by_id, task, world
@@ -131,3 +131,29 @@ def test_the_plan_shows_the_part_of_a_long_value_that_differs() -> None:
     for shown in (row, plan.values[0].sentence):
         assert "-old-" in shown
         assert "-new-" in shown
+
+
+def test_a_start_from_zero_may_miss_its_data() -> None:
+    snapshot = replace(world(), tasks=by_id())
+    db = snapshot.services["s-db"]
+    effects = list(tasks.updated(changed(db, replicas=0), db, tasks.SpecUpdate({}, {}, {}, {}), snapshot))
+    assert list(warnings(effects)) == ["db may start on another node, without the data in dbdata."]
+    assert danger_of(effects) is Danger.STOPS
+
+
+def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
+    plan = planned("service scale web=3", replace(snapshot, services=by_id(web)))
+    assert plan.verdict is Verdict.ASK
+    assert "a rollback returns to its spec" in plan.know[0]
+
+
+def test_the_container_of_a_task_is_not_started_again_as_undo() -> None:
+    labels = {"com.docker.swarm.task.id": "t-web1", "com.docker.swarm.service.id": "s-web"}
+    details = {"Id": "c1", "Name": "/web.1", "State": {"Running": True}, "Config": {"Labels": labels}}
+    effects = tuple(containers.acted("stop", {}, {}, details, world()))
+    request = request_of("stop web.1")
+    plan = preview(request, world(), Compiled(request, (ApiCall("POST", "/containers/c1/stop", effects=effects),)))
+    assert [effect.action for effect in effects] == [Action.STOP, Action.REPLACE]
+    assert plan.undo.request is None
