@@ -197,7 +197,8 @@ def _limited(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
     if {"container", "task"} <= kinds:
         return Undo(note="none: the swarm does not take a task's container back")
     if undo.request is None:
-        return undo
+        lost = summary.lost_volumes(effects) and not undo.note.startswith("none")
+        return Undo(note="none: the data in anonymous volumes does not come back") if lost else undo
     if any((e.action, e.kind, e.certain) == (Action.REMOVE, "container", True) for e in effects):
         return Undo(note="none: the container is removed")
     if summary.lost_volumes(effects):

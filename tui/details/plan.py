@@ -30,11 +30,13 @@ ROOMY = 90
 
 def plan_rows(plan: Plan, cells: int) -> list[Line]:
     """All of it but what is typed and pressed."""
+    # The docker CLI has a long warning for each service of a stack, which would push the changes off the screen.
+    late = [text for text in plan.warned if plan.services and "could not be accessed on a registry" in text]
     return [
         BLANK,
         *_sentences(plan, cells),
         *_wrong(plan, cells),
-        *_known(plan.warned, cells),
+        *_known([text for text in plan.warned if text not in late], cells),
         *_notes(plan, cells),
         *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
         *_volumes(lost_volumes(plan.effects), cells),
@@ -42,6 +44,7 @@ def plan_rows(plan: Plan, cells: int) -> list[Line]:
         *_services(plan.services, cells),
         *(_moves(plan.drain, cells) if plan.drain is not None else ()),
         *_ways(plan, cells),
+        *_known(late, cells),
         BLANK,
         *(row for word, text in plan.facts for row in _fact(word, text, cells)),
         *_fact("equals", plan.shown, cells),
@@ -73,7 +76,7 @@ def _known(texts: Sequence[str], cells: int) -> list[Line]:
     out: list[Line] = [BLANK] if texts else []
     if len(texts) > 1:
         out.append(line((f"{sym('look')} ", "warn"), (f"{len(texts)} warnings", "strong bold")))
-    mark = (f"{sym('look')} " if len(texts) == 1 else "  ", "warn")
+    mark = (f"{sym('look')} " if len(texts) == 1 else "- ", "warn")
     return [*out, *(row for text in texts for row in hung(mark, text, cells, limit=3))]
 
 
@@ -104,13 +107,36 @@ def _changes(found: Sequence[ChangedValue], cells: int) -> list[Line]:
     """Changed values, before and after, with their effect on tasks."""
     if not found:
         return []
-    rows: list[tuple[str | Line, ...]] = []
-    for value in found[:MOST]:
-        effect = (_EFFECTS.get(value.effect, ("restarts", "warn")),)
-        rows.append((value.what, _from_to(value, cells), effect))
+    rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in found[:MOST]]
     out = section("Changes", plural(len(found), "value"), cells)
-    out += grid(("VALUE", "FROM → TO", "TASKS"), rows, cells, "lll", "rmr")
-    return [*out, *_more(len(found))]
+    return [*out, *_value_grid(("VALUE", "FROM → TO", "TASKS"), rows, cells), *_more(len(found))]
+
+
+#: The cells of a row, and a line of the whole width below it.
+_Row = tuple[tuple[str | Line, ...], str]
+
+
+def _value_row(value: ChangedValue, indent: str, remark: Line, cells: int) -> _Row:
+    """Values too long for their column get a line of their own, cut down to the part that differs."""
+    what, before, after = value.what, value.before or "none", value.after or "none"
+    member = value.before or value.after
+    if not (value.before and value.after) and member and what.endswith(f" {member}"):  # a constraint, for one
+        what = what.removesuffix(f" {member}")
+    text = image_change(before, after) if what == "image" and value.before and value.after else f"{before} → {after}"
+    if len(text) <= cells // 3:
+        return (f"{indent}{what}", text, remark), ""
+    indent_below = f"{indent}  "
+    if len(indent_below + text) > cells:
+        text = " → ".join(differing(before, after, (cells - len(indent_below) - 3) // 2))
+    return (f"{indent}{what}", "", remark), f"{indent_below}{text}"
+
+
+def _value_grid(heads: Sequence[str], rows: Sequence[_Row], cells: int) -> list[Line]:
+    head, *lines = grid(heads, [row for row, _ in rows], cells, "lll", "mmr")
+    out = [head]
+    for shown, (_, below) in zip(lines, rows, strict=True):
+        out += [shown, cut_line(((below, ""),), cells)] if below else [shown]
+    return out
 
 
 def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
@@ -125,14 +151,6 @@ def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
     return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr"), *_more(len(volumes))]
 
 
-def _from_to(value: ChangedValue, cells: int) -> Line:
-    """Both values; long ones are cut down to the part that differs."""
-    if value.what == "image" and value.before and value.after:
-        return ((image_change(value.before, value.after), ""),)
-    before, after = differing(value.before or "none", value.after or "none", max(8, cells // 4 - 2))
-    return ((f"{before} → {after}", ""),)
-
-
 #: Mark and tone of what happens to a service.
 _FATES = {Fate.REMOVED: ("-", "err"), Fate.CHANGED: ("±", "warn"), Fate.CREATED: ("+", "ok"), Fate.LEFT: (" ", "")}
 
@@ -141,20 +159,19 @@ def _services(found: Sequence[ServiceFate], cells: int) -> list[Line]:
     """Each service of a stack, with its changed values under it."""
     if not found:
         return []
-    rows: list[tuple[str | Line, ...]] = []
+    rows: list[_Row] = []
     for one in found:
         mark, tone = _FATES[one.fate]
         quiet = "muted" if one.fate is Fate.LEFT else ""
         name = line((f"{mark} ", tone), (one.name, quiet or "strong bold"))
-        rows.append((name, ((one.fate, quiet),), ((one.tasks, "warn" if one.stops else "muted"),)))
+        rows.append(((name, ((one.fate, quiet),), ((one.tasks, "warn" if one.stops else "muted"),)), ""))
         for value in one.values[:MOST]:
-            text = _from_to(value, cells)
             lost: Line = ((f"{sym('look')} was changed since", "warn"),) if value.by_hand else BLANK
-            rows.append((f"    {value.what}", text, lost))
+            rows.append(_value_row(value, "    ", lost, cells))
         if len(one.values) > MOST:
-            rows.append((((f"    {len(one.values) - MOST} more", "muted"),), "", ""))
+            rows.append(((((f"    {len(one.values) - MOST} more", "muted"),), "", ""), ""))
     out = section("Services", "what is not shown is not written", cells)
-    return [*out, *grid(("SERVICE", "FROM → TO", "TASKS"), rows, cells, "lll", "rmr")]
+    return [*out, *_value_grid(("SERVICE", "FROM → TO", "TASKS"), rows, cells)]
 
 
 def _more(count: int) -> list[Line]:

@@ -344,7 +344,7 @@ class Box(Widget):
             bar.show([BarItem(hint)], base="on_surf")
         elif content is not None:
             row = line(" ", key_line(*content.all_keys()))
-            bar.show([BarItem(row)], [BarItem((("keys go to the box ", "muted"),), drop=1)], base="on_surf")
+            bar.show([BarItem(row)], [BarItem((("  keys go to the box ", "muted"),), drop=1)], base="on_surf")
 
     def on_click(self, event: events.Click) -> None:
         """A click on a button presses it; elsewhere it gives the box the keys."""

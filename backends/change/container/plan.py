@@ -69,6 +69,8 @@ def acts(
             others = [container for container in others if container.id not in gone]
         if not of_tasks or others or not found:
             lines.append(f"{listing([one.name for one in others] if of_tasks and others else request.names)} {does}.")
+        if not lines:
+            lines.append(f"Stops and removes {listing(request.names)}.")
         idle = [one.name for one in found if runs is not None and (one.state in RUNNING) != runs]
         if idle:
             lines.append(
@@ -204,12 +206,13 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
     lines = [
         f"Removes {one.name} ({short_image(one.image)}), {one.status[:1].lower()}{one.status[1:]}." for one in found
     ]
+    reason = "stopped container matches the filter" if "filter" in request.options else "container is stopped"
     of_tasks = sum(bool(one.service_id) for one in found)
     know = (
         f"{plural(of_tasks, 'container')} of past tasks {'is' if of_tasks == 1 else 'are'} among them: their logs go.",
     )
     return Story(
         f"Remove {plural(len(found), 'stopped container')}{on_node(snapshot)}",
-        tuple(lines) or ("Nothing to remove: no container is stopped.",),
+        tuple(lines) or (f"Nothing to remove: no {reason}.",),
         know=know if of_tasks else (),
     )

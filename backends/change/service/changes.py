@@ -234,9 +234,9 @@ def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedV
     if old == new and HIDDEN not in old and None not in (change.before, change.after):
         old, new = map(redacted_text, change.values)  # the difference is in a detail that is usually left out
     if change.before is None:
-        sentence = f"{what} is added" + (f": {new}." if new else ".")
+        sentence = f"{what} is added" + (f": {new}." if new and not what.endswith(f" {new}") else ".")
     elif change.after is None:
-        sentence = f"{what} is removed" + (f" (was {old})." if old else ".")
+        sentence = f"{what} is removed" + (f" (was {old})." if old and not what.endswith(f" {old}") else ".")
     else:
         short_old, short_new = differing(old, new, _LONG_VALUE)
         sentence = f"{what}: {short_old or 'empty'} → {short_new or 'empty'}."

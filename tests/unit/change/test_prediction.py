@@ -127,7 +127,7 @@ def test_the_plan_shows_the_part_of_a_long_value_that_differs() -> None:
 
     spec = {"Name": "web", "TaskTemplate": {"ContainerSpec": {"Image": "a", "Env": [f"OPTS={value('old')}"]}}}
     plan = planned(f"service update --env-add OPTS={value('new')} web", service=spec)
-    row = next(text for line in plan_rows(plan, 72) if "env OPTS" in (text := "".join(span[0] for span in line)))
+    row = next(text for line in plan_rows(plan, 72) if "xx-" in (text := "".join(span[0] for span in line)))
     for shown in (row, plan.values[0].sentence):
         assert "-old-" in shown
         assert "-new-" in shown
