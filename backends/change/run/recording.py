@@ -88,7 +88,8 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
     what = f"{action} {noun} {name}".strip() + where
     identity = planned_identity(prepared.known, collection, name) if action == "remove" else ""
     step = Step(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
-    return replace(step, name=name, id=id, identity=identity, before=before)
+    planned = fingerprint(collection, write.body) if collection == "services" and write.body else ""
+    return replace(step, name=name, id=id, identity=identity, before=before, planned=planned)
 
 
 class WriteRecorder:

@@ -226,6 +226,7 @@ def _is_our_creation(step: Step, current: Spec) -> bool:
 async def _conflict(changer: Changer, recovery: Recovery, command: Command, prepared: Prepared) -> str:
     """Says how a planned command would destroy somebody else's work; empty where it would not."""
     step, steps = command.step, recovery.unfinished.record.steps
+    deploys = command.line.startswith("docker stack deploy")
     ours = {steps[at].target for at in command.positions}
     for write in prepared.compiled.writes:
         if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:
@@ -233,7 +234,14 @@ async def _conflict(changer: Changer, recovery: Recovery, command: Command, prep
                 f"it would {removal.what}, which is not an object of the interrupted change; discard the record, and"
                 " run the command again if that is intended"
             )
-        if "rollback" in write.parsed.params:
+        if deploys and (new := step_of(write, prepared)).planned:
+            if not any((old.name, old.planned) == (new.name, new.planned) for old in steps):
+                return (
+                    f"{new.name} would get another spec than was planned: the variables, the compose file, its image or"
+                    " the service have changed since. Set the variables as they were, or discard the record and deploy"
+                    " again"
+                )
+        elif "rollback" in write.parsed.params:
             current = await _inspect(changer, step, step.id) or {}
             if recovery.undo:
                 same = digest(current.get("PreviousSpec")) == step.before

@@ -63,6 +63,8 @@ class Step:
     """Stands for the ID of a volume or an image name."""
     before: str = ""
     """Digest of the spec that an update replaces."""
+    planned: str = ""
+    """Fingerprint of the service spec that was planned."""
     after: str = ""
     """Fingerprint of what it wrote; empty until it is sent."""
     reverted: str = ""

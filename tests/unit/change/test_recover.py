@@ -83,6 +83,14 @@ async def test_undo_keeps_the_update_of_a_colleague(desk: Desk, monkeypatch: Pat
     assert (env(desk, "s_a"), env(desk, theirs)) == (["V=1"], ["THEIRS=1", "V=1"])
 
 
+async def test_finish_refuses_a_deploy_whose_variables_have_changed(desk: Desk, monkeypatch: Patch) -> None:
+    monkeypatch.setenv("V", "3")
+    await kill(desk, monkeypatch, 3, deploy(desk, "${V}"))
+    await _planned(desk, undo=False)
+    monkeypatch.delenv("V")
+    assert "another spec than was planned: the variables" in await problem(desk, undo=False)
+
+
 async def test_an_update_that_arrived_is_recognised(desk: Desk, monkeypatch: Patch) -> None:
     await run(desk, deploy(desk, "1"))
     await kill(desk, monkeypatch, 2, deploy(desk, "2"), arrives=True)
