@@ -301,7 +301,11 @@ VERBS: Sequence[tuple[str, Mapping[str, Sequence[str]], Sequence[Sequence[str]]]
     ("volume rm", {"force": V["BOOLS"]}, (["a"], ["a", "b"], [], [""])),
     ("volume prune", {"filter": _FILTERS, "all": V["BOOLS"]}, ([], ["x"])),
     ("image pull", {"all-tags": V["BOOLS"], "platform": ["linux/arm64", ""], "quiet": V["BOOLS"]}, _IMAGES),
-    ("image rm", {"force": V["BOOLS"], "no-prune": V["BOOLS"]}, (*_IMAGES, ["a", "b"])),
+    (
+        "image rm",
+        {"force": V["BOOLS"], "no-prune": V["BOOLS"], "platform": ("linux/amd64", "linux/arm64/v8,linux/amd64")},
+        (*_IMAGES, ["a", "b"]),
+    ),
     ("image tag", {}, (*(["web", *image] for image in _IMAGES), *([*image, "lab/new"] for image in _IMAGES))),
     (
         "builder prune",

@@ -197,11 +197,12 @@ async def test_an_image_that_no_registry_knows_and_what_restarts_are_one_questio
         # WHEN the image is changed
         await s.line("docker service update --image hshar/webapp:9 webapp1")
         # THEN one question says what restarts, and all of what is not known of the image
-        await s.see("Update webapp1?")
+        await s.see("─ Update webapp1 ─")
         told = " ".join(screen_text(s.app).split())
         assert "Restarts the 3 tasks of webapp1" in told
         assert "could not be accessed on a registry" in told
-        await s.see("running different versions of the")
+        assert "Unknown: worker-1 and worker-2 cannot be read" in told
+        await s.see("versions of the image")
         # and its answer is the only one that is wanted
         await s.pilot.press("y")
         await s.until(lambda: "webapp:9" in s.spec("webapp1")["TaskTemplate"]["ContainerSpec"]["Image"], "the image")

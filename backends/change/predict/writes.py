@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
-from urllib.parse import parse_qsl, unquote
 
 from backends.change.cli.image_reference import with_tag
 from backends.change.image.removal import ImageStore, can_be_pulled
@@ -71,27 +70,28 @@ class _Predictor:
         """Names by the placeholder for their ID."""
 
     async def effects(self, step: ApiCall) -> list[PredictedEffect]:
-        path, _, query_string = step.path.partition("?")
-        collection, _, rest = path.removeprefix("/").partition("/")
-        name, _, act = (rest, "", "remove") if step.method == "DELETE" else rest.rpartition("/")
-        params, body = dict(parse_qsl(query_string)), as_object(step.body)
+        path = step.parsed
+        collection, name, act, params = path.collection, path.name, path.action, path.params
+        body = as_object(step.body)
         match collection if act in _ACTS.get(collection, ()) else "":
             case "services":
-                effects = await self._service(act, unquote(name), params, body)
+                effects = await self._service(act, name, params, body)
             case "containers":
-                effects = await self._container(act, unquote(name), params, step)
+                effects = await self._container(act, name, params, step)
             case "nodes":
-                effects = list(self._node_write(act, unquote(name), body))
+                effects = list(self._node_write(act, name, body))
             case "swarm":
                 effects = await self._swarm(act, params, body)
             case "images":
-                effects = list(self._image(act, unquote(name), params))
+                effects = list(self._image(act, name, params))
             case "networks" | "volumes" | "secrets" | "configs":
-                effects = list(self._object(Kind(collection[:-1]), act, unquote(name), body))
+                effects = list(self._object(Kind(collection[:-1]), act, name, body))
             case "build":
                 effects = [PredictedEffect(Action.REMOVE, "build cache", node=self._node, recoverable=True)]
             case _:
-                effects = [PredictedEffect(Action.UNKNOWN, collection, note=f"{step.method} {path} is not predicted")]
+                effects = [
+                    PredictedEffect(Action.UNKNOWN, collection, note=f"{step.method} {step.path} is not predicted")
+                ]
         owners = dict.fromkeys(e.owner for e in effects if e.kind == "task" and e.action in _NEW_TASK)
         for owner in filter(self._services.__contains__, owners):
             effects += await volumes.of_new_tasks(self._services[owner], self._inspector)

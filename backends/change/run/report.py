@@ -67,7 +67,7 @@ def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence
         )
     if is_watched(compiled.request) and (not standings or any(not one.progress.ended for one in standings)):
         return ChangeResult(Ending.TAKEN, f"{name} {done(compiled)}; it continues in the background", outcome, seconds)
-    took = f" in {_seconds(seconds)}" if standings and compiled.writes else ""
+    took = f" in {_seconds(seconds)}" if standings and (compiled.writes or not compiled.unchanged) else ""
     completed = sum(standing.completed for standing in standings)
     took += f"; {plural(completed, 'task')} completed" if completed else ""
     return ChangeResult(Ending.DONE, f"{name} {done(compiled)}{took}", outcome, seconds)

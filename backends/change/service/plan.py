@@ -114,7 +114,7 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
         target = next(target for target in compiled.targets if service.name in (target.name, name))
         if restarts(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
             unfinished = service.update is not None and not service.update.state.endswith("completed")
-            lines += ["Any write resumes its unfinished update."] if unfinished and not _rolls_back(compiled) else []
+            lines += ["Its unfinished update continues."] if unfinished and not _rolls_back(compiled) else []
     if moved := counts[Action.MOVE] + counts[Action.EVICT]:
         leaving = (Action.MOVE, Action.EVICT)
         nodes = sorted({e.node for e in compiled.effects if e.action in leaving and e.owner == service.name})
