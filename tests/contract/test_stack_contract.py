@@ -98,7 +98,7 @@ async def test_a_stack_is_deployed_changed_and_removed(tmp_path: Path) -> None:
         await desk.done(first)
         (secret,) = [one for one in desk.server.world.secrets.values() if one["Spec"]["Name"] == "neu_key"]
         assert desk.spec("neu_web")["TaskTemplate"]["ContainerSpec"]["Secrets"][0]["SecretID"] == secret["ID"]
-        kept = "".join(path.read_text() for path in (tmp_path / "state").iterdir())
+        kept = "".join(path.read_text() for path in (tmp_path / "state").rglob("*") if path.is_file())
         assert "neu" in kept
         assert "hunter2" not in kept
         # WHEN the same is planned again, THEN nothing would be written

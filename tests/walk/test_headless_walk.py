@@ -101,7 +101,7 @@ def test_a_command_passes_everything_through(lab: Lab) -> None:
     ("words", "code"),
     [
         (["localbox", "--", "true"], 0),
-        (["localbox", "--", "no-such-program"], 126),  # as this engine says it, and docker exec with it
+        (["localbox", "--", "no-such-program"], None),  # as docker exec: 126 on 20.10, 127 on current engines
         (["localbox", "--", "/etc"], 126),
         (["-i", "agent.manager1"], 127),
         (["db", "--", "true"], 0),  # it runs on a worker, which is reached over SSH
@@ -109,8 +109,9 @@ def test_a_command_passes_everything_through(lab: Lab) -> None:
         (["--readonly", "localbox", "--", "true"], 1),
     ],
 )
-def test_exit_codes(lab: Lab, words: list[str], code: int) -> None:
-    assert run(lab, "exec", *words).returncode == code
+def test_exit_codes(lab: Lab, words: list[str], code: int | None) -> None:
+    missing = 127 if lab.manager.current else 126
+    assert run(lab, "exec", *words).returncode == (missing if code is None else code)
 
 
 def test_user_folder_and_environment_are_taken(lab: Lab) -> None:
