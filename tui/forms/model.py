@@ -110,6 +110,8 @@ class Form:
         self._raw: dict[str, tuple[str, ...]] = {}
         self._undo: list[dict[str, tuple[str, ...]]] = []
         self._judged: tuple[object, Judged] | None = None
+        if spec.first and not self.ready:  # what is typed while the form loads belongs there too
+            self.go(spec.first)
         self._enter()
 
     # Values
