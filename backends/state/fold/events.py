@@ -174,7 +174,10 @@ def _left_node(draft: SnapshotDraft, event: Event) -> bool:
     that does not see the swarm has no more of the network than that."""
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
-    return network is not None and network.is_swarm and event.scope == "local" and sees_swarm
+    if network is None or not network.is_swarm or event.scope != "local":
+        return False
+    # At the start, past events may arrive between the listings of networks and of nodes.
+    return sees_swarm or _old(draft, event, network.key)
 
 
 def _attachment(draft: SnapshotDraft, event: Event, joined: bool) -> None:

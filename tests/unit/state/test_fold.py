@@ -239,6 +239,9 @@ def test_a_network_of_the_swarm_stays_when_its_last_task_on_a_node_goes() -> Non
     assert told(left, removed).snapshot.networks == {}
     # AND for an engine that does not see the swarm it is gone
     assert told(known(NET, kind=Kind.NETWORK), event("network", "destroy", "n1")).snapshot.networks == {}
+    # BUT not by an event from before its listing, as engines replay them at the start
+    past = replace(event("network", "destroy", "n1"), time=1.0)
+    assert set(told(known(NET, kind=Kind.NETWORK), past).snapshot.networks) == {"n1"}
 
 
 def test_a_worker_does_not_speak_for_the_swarms_networks() -> None:
