@@ -130,7 +130,7 @@ def _of_swarm(before, after):
             else:
                 yield Fact("join", "swarm", "", name) if kind == "node" else Fact("create", kind, name)
     for id, task in before.tasks.items():
-        if is_active(task) and not (id in after.tasks and is_active(after.tasks[id])):
+        if _was_ended(task, after):
             yield Fact("end", "task", id)
         if id not in after.tasks:
             yield Fact("remove", "task", id)
@@ -179,7 +179,7 @@ def _of_volumes(before, after):
         task = before.tasks.get(container["Labels"].get(TASK_LABEL))
         if task is None:
             continue
-        ended = is_active(task) and not (task["ID"] in after.tasks and is_active(after.tasks[task["ID"]]))
+        ended = _was_ended(task, after)
         succeeded = (
             "JobIteration" not in task
             and _holds_its_slot(task)
@@ -189,6 +189,14 @@ def _of_volumes(before, after):
         for name in filter(_GENERATED.fullmatch, container["Mounts"]) if ended or succeeded else ():
             if (node, id) in after.containers or (node, name) not in after.volumes:
                 yield Fact("release", "volume", name, node)
+
+
+def _was_ended(task, after):
+    """A pending task that finds a node and runs to completion was started, not ended."""
+    now = after.tasks.get(task["ID"])
+    if now is not None and (task["Status"]["State"], now["Status"]["State"]) == ("pending", "complete"):
+        return False
+    return is_active(task) and not (now is not None and is_active(now))
 
 
 def _holds_its_slot(task):

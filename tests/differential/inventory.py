@@ -42,8 +42,9 @@ class Inventory:
         """What the swarm is still working on."""
         busy = [f"task {id} is {task['Status']['State']}" for id, task in self.tasks.items() if not _at_rest(task)]
         waiting = {task["ServiceID"] for task in self.tasks.values() if task["Status"]["State"] == "pending"}
-        # The swarm never completes the rollback of a job.
+        # The swarm never completes the rollback of a job, or of a global service without tasks.
         waiting |= {id for id, service in self.services.items() if "JobStatus" in service}
+        waiting |= self.services.keys() - {task["ServiceID"] for task in self.tasks.values() if is_active(task)}
         for id, service in self.services.items():
             if id not in waiting and service.get("UpdateStatus", {}).get("State") in ("updating", "rollback_started"):
                 busy.append(f"{service['Spec']['Name']} is updating")

@@ -27,7 +27,8 @@ from tests.lab.swarm import opened
 #: Seconds without a change after which the swarm counts as settled; its task reaper runs every 0.25 s.
 QUIET = 0.4
 #: Seconds after which a difference that remains is a finding.
-TIMEOUT = 40.0
+#: The swarm itself waits a minute for a pending task to stop.
+TIMEOUT = 90.0
 
 
 class Trial:
