@@ -163,7 +163,7 @@ async def test_the_logs_of_marked_rows_are_one_in_the_order_of_time() -> None:
         # THEN they are read as one, each line with who wrote it
         asks, finds, has = positions(app, "asks for 7", "finds 7", "has 7")
         assert asks < finds < has
-        assert "db.1 worker-1" in screen_text(app)
+        await until(pilot, shows(app, "db.1 worker-1"))  # once the tasks are listed
         assert "db and 1 more › logs" in screen_text(app)
         # AND an action for one object refuses both
         await pilot.press("d")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shutil
 import time
@@ -14,6 +15,7 @@ from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import State, abandoned, folder_of
 from backends.change.steps import ApiCall, ParsedPath
+from backends.model import Kind
 from tests.contract.test_changer_contract import Desk, desk
 from tests.contract.test_recover import Interruption, _made, _planned, _request, _unfinished
 
@@ -33,6 +35,11 @@ async def run(desk: Desk, *lines: str) -> None:
     for line in lines:
         outcome = await desk.changer.take((await plan(desk, line)).parts[0][1])
         assert outcome.done, outcome.sentence
+    # Rollouts are watched in the cluster's snapshot, which follows a moment later.
+    listed = {service.id for service in await desk.changer.engine.list(Kind.SERVICE)}
+    async with asyncio.timeout(60):
+        while not listed <= desk.cluster.snapshot.services.keys():
+            await asyncio.sleep(0.01)
 
 
 async def kill(desk: Desk, patch: Patch, number: int, *lines: str, arrives: bool = False) -> None:
