@@ -60,7 +60,8 @@ class Inventory:
 
 
 def is_active(task):
-    return task["Status"]["State"] not in ENDED
+    state = task["Status"]["State"]
+    return state not in ENDED and (state, task["DesiredState"]) != ("pending", "shutdown")
 
 
 def _at_rest(task):

@@ -184,7 +184,8 @@ class Changer:
         tasks = await manager.list(Kind.TASK, {"service": list(services)}) if services else ()
         others = {id: task for id, task in known.tasks.items() if task.service_id not in ids}
         listed = {task.id: task for task in tasks if isinstance(task, Task)}
-        return replace(known, services={**known.services, **services}, tasks=others | listed)
+        swarm = await manager.swarm()  # for the limit of the task history
+        return replace(known, swarm=swarm, services={**known.services, **services}, tasks=others | listed)
 
     async def _with_tasks(self, request: Request, known: Snapshot, at: float) -> Snapshot:
         """The tasks of the services that it changes, as they are before."""
