@@ -1,4 +1,4 @@
-"""Generated stacks on a real engine: a second deploy writes nothing, and a written file recreates the same specs.
+"""Generated stacks on a real engine: a second deploy writes nothing, and a written file recreates them elsewhere.
 
 ``DNET_STACK_SEEDS=200`` tries that many stacks, and ``DNET_STACK_CLI`` names the folder of another docker CLI.
 """
@@ -24,12 +24,16 @@ from backends.change.steps import Lookup, Recorder
 from backends.model import STACK_LABEL
 from tests.contract.conftest import connectable
 from tests.contract.stack_generator import StackGenerator
+from tests.lab import lab as labs
 from tests.lab.engine_api import wait_for
+from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
+from tests.lab.spec import LabSpec, NodeSpec
 
 pytestmark = pytest.mark.lab
 
 SEEDS = range(int(os.environ.get("DNET_STACK_SEEDS", "3")))
+ENV = ("TaskTemplate", "ContainerSpec", "Env")
 PATH = os.pathsep.join(filter(None, (os.environ.get("DNET_STACK_CLI"), os.environ["PATH"])))
 
 
@@ -38,9 +42,10 @@ class Stack:
 
     def __init__(self, lab: Lab, name: str, folder: Path) -> None:
         self._manager, self.name, self.folder = lab.manager, name, folder
+        self.variables: dict[str, str] = {}
 
     def docker(self, *words: str) -> str:
-        environ = {"PATH": PATH, "DOCKER_HOST": f"unix://{self._manager.socket}"}
+        environ = {"PATH": PATH, "DOCKER_HOST": f"unix://{self._manager.socket}", **self.variables}
         result = subprocess.run(["docker", *words], env=environ, cwd=self.folder, capture_output=True, text=True)
         assert result.returncode == 0, result.stderr
         return result.stdout
@@ -66,8 +71,10 @@ class Stack:
 
     def state(self) -> dict[str, Any]:
         """Services, and the networks and configs that they use, with names in place of IDs."""
-        names = {network["Id"]: network["Name"] for network in self._list("networks")}
-        names |= {config["ID"]: config["Spec"]["Name"] for config in self._list("configs")}
+        names = {item["ID"]: item["Spec"]["Name"] for item in (*self._list("configs"), *self._list("secrets"))}
+        for service in self._own("services"):  # no list shows the swarm's IDs of the predefined networks
+            for attached in nested(service, "Spec", "TaskTemplate", "Networks") or ():
+                names[attached["Target"]] = self._list(f"networks/{attached['Target']}")["Name"]
         state = {item["Spec"]["Name"]: _comparable(normalized(item["Spec"]), names) for item in self._own("services")}
         used = repr(state)
         for config in self._own("configs"):
@@ -103,8 +110,25 @@ def _comparable(value: Any, names: dict[str, str], key: str = "") -> Any:
     return names.get(value, value)
 
 
+@pytest.fixture(scope="module")
+def empty_swarm() -> Iterator[Lab]:
+    require_lab()
+    spec = LabSpec(f"empty-{os.getpid()}", (NodeSpec("manager1", role="manager"),), images=False, sample=False)
+    with labs.borrowed(spec) as lab:
+        yield lab
+
+
 @pytest.fixture
 def stack(lab: Lab, tmp_path: Path, seed: int) -> Iterator[Stack]:
+    yield from _stack(lab, tmp_path, seed)
+
+
+@pytest.fixture
+def copy(empty_swarm: Lab, tmp_path: Path, seed: int) -> Iterator[Stack]:
+    yield from _stack(empty_swarm, tmp_path, seed)
+
+
+def _stack(lab: Lab, tmp_path: Path, seed: int) -> Iterator[Stack]:
     stack = Stack(lab, f"trip{seed}", tmp_path)
     outer = f"{stack.name}-outer"
     (tmp_path / "content").write_bytes(b"\x00\xff $x\n")
@@ -120,7 +144,7 @@ def stack(lab: Lab, tmp_path: Path, seed: int) -> Iterator[Stack]:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-async def test_a_generated_stack_round_trips(lab: Lab, stack: Stack, seed: int) -> None:
+async def test_a_generated_stack_round_trips(lab: Lab, stack: Stack, copy: Stack, seed: int) -> None:
     engine = connectable(str(lab.manager.socket))
     await engine.connect()
     try:
@@ -137,9 +161,12 @@ async def test_a_generated_stack_round_trips(lab: Lab, stack: Stack, seed: int) 
         written.write(stack.folder / "written.yaml")
         assert written.lost == ()
         assert await stack.planned_writes(engine, "written.yaml") == []
-        # WHEN docker deploys it to a swarm without the stack, THEN the specs are the same
-        stack.remove()
-        stack.deploy("written.yaml")
-        assert stack.state() == original
+        # WHEN docker deploys it to an empty swarm, for a caller who has set the empty variables
+        parts = [item.partition("=") for spec in original.values() for item in nested(spec, *ENV) or ()]
+        empty = {name for name, equals, value in parts if equals and not value}
+        copy.variables = dict.fromkeys(empty - {name for name, equals, _ in parts if not equals}, "the caller's")
+        copy.deploy("written.yaml")
+        # THEN the specs are the same
+        assert copy.state() == original
     finally:
         await engine.aclose()

@@ -254,10 +254,15 @@ class _Writer:
         self.sections["services"][key] = _lean(service) | ({"init": False} if init is False else {})
         self.lost += [f"{path} of {key}" for path in _remaining(spec)]
 
-    def _environment(self, variables: Sequence[str], service: str) -> list[str]:
+    def _environment(self, variables: Sequence[str], service: str) -> list[str] | Spec:
         last = {variable.partition("=")[0]: variable for variable in variables}
         self.lost += [f"repeated variables of {service}"] if len(last) != len(variables) else []
-        return list(last.values())
+        if not any(variable == f"{name}=" for name, variable in last.items()):
+            return list(last.values())
+        # The CLI replaces an empty value by the caller's variable of that name. No variable is called ``NAME=``.
+        self.comments.append('"NAME=": null keeps a variable empty; to give it a value, write NAME: value')
+        parts = (variable.partition("=") for variable in last.values())
+        return {name if value else name + equals: value or None for name, equals, value in parts}
 
     def _hosts(self, lines: Sequence[str], service: str) -> list[str]:
         hosts = [f"{name}:{words[0]}" for words in map(str.split, lines) for name in words[1:]]

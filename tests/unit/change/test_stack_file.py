@@ -304,3 +304,11 @@ def test_every_field_that_cannot_be_written_is_named() -> None:
         "Resources.MemorySwappiness of web",
         "Resources.SwapBytes of web",
     ]
+
+
+def test_an_empty_variable_is_written_so_that_docker_does_not_fill_it_in() -> None:
+    spec = copy.deepcopy(STORED)
+    spec["TaskTemplate"]["ContainerSpec"]["Env"] = ["HTTP_PROXY=", "PRICE=$5="]
+    text = written("shop", [spec], [], []).text
+    assert yaml.safe_load(text)["services"]["web"]["environment"] == {"HTTP_PROXY=": None, "PRICE": "$$5="}
+    assert list(silent_values(ComposeFile("a.yaml", text), {"HTTP_PROXY": "mine"})) == []
