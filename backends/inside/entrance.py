@@ -156,7 +156,6 @@ class Entrance:
                 raise  # no helper gets there either
             why = str(error).rstrip(".")
         engine = await self._cluster.engine_at(node_id)
-        await helper.check_engine(engine, name)
         if not self.helpers:
             raise NeedsHelper(f"{name}: {why}.", hint="A helper container would see it, which amounts to root there.")
         program = await self._begin(await helper.start(engine, ("sh", "-c", LINE)), name, sudo=False)

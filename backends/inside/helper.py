@@ -14,7 +14,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-from backends.errors import BackendError, NotFound, Unsupported
+from backends.errors import BackendError, NotFound
 from backends.quoting import command_line
 from backends.wire.container import HELPER
 
@@ -35,16 +35,16 @@ _LINKS = (
 CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
 
 
-def equal_command(api_version: str = "") -> str:
+def equal_command(api_version: str = "", *, rootless: bool = False) -> str:
     """Returns the docker command that a helper equals, for the CLI that comes with an engine of that API version."""
     # CLI 25 (API 1.44) brought the new spelling, and CLI 29 refuses the old one.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
-    flat = "bind-nonrecursive" if old else "bind-recursive=disabled"
+    flat = "" if rootless else ",bind-nonrecursive" if old else ",bind-recursive=disabled"
     return command_line(
         "docker run --rm -i --pull never --pid host --network host",
         *(word for name in CAPABILITIES for word in ("--cap-add", name)),
         *("--security-opt", "apparmor=unconfined"),
-        *("--mount", f"type=bind,src=/,dst={_NODE},readonly,{flat}"),
+        *("--mount", f"type=bind,src=/,dst={_NODE},readonly{flat}"),
         *("-v", f"/usr:{_NODE}/usr:ro", IMAGE, "python3"),
     )
 
@@ -62,17 +62,6 @@ def _image() -> bytes:
             link.type, link.linkname = tarfile.SYMTYPE, f"{_NODE}/{name}"
             tar.addfile(link)
     return file.getvalue()
-
-
-async def check_engine(engine: Engine, name: str) -> None:
-    """Raises ``Unsupported`` where a helper cannot work on the node ``name``, or another ``BackendError``."""
-    if (await engine.info()).rootless:
-        # The kernel refuses a user namespace both the non-recursive bind of / and the namespaces of process 1.
-        raise Unsupported(
-            f"{name}: its engine is rootless, so a helper container can neither mount / nor enter the node's network.",
-            hint="Log in there as root or allow sudo; the engine must use cgroups (v2 with systemd) for that. "
-            "A shell with tools works with tools_image in the configuration.",
-        )
 
 
 async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
@@ -111,7 +100,9 @@ async def _run(
     made where it is missing, and gets the node's programs; others have to be there."""
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
-        root: dict[str, Json] = {"Source": "/", "Target": _NODE, "BindOptions": {"NonRecursive": True}}
+        # The kernel lets a user namespace bind a directory only together with the mounts below it.
+        flat = not (await engine.info()).rootless
+        root: dict[str, Json] = {"Source": "/", "Target": _NODE, "BindOptions": {"NonRecursive": flat}}
         usr: dict[str, Json] = {"Source": "/usr", "Target": f"{_NODE}/usr"}
         host = {"SecurityOpt": ["label=disable"], **host, "Mounts": [{**mount, **root}, {**mount, **usr}]}
     spec: dict[str, Json] = {

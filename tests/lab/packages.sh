@@ -13,6 +13,8 @@ wanted() {
     printf '%s\n' debian-archive-keyring libdevmapper1.02.1
     # For images of a web application and a database (seed_images.py); none of these starts a service.
     printf '%s\n' mariadb-server-core mariadb-client-core php-cli php-mysql
+    # For a rootless engine.
+    printf '%s\n' rootlesskit slirp4netns uidmap
     # Completion is tried in each shell, the manual page in groff.
     printf '%s\n' zsh fish groff-base
     # Debian 13 split the client off; Debian 12 and Ubuntu ship it in docker.io.

@@ -65,7 +65,7 @@ class HelperQuestion(Content):
         self._screen, self._entered, self._answer, self._without = screen, entered, answer, without
         self._inside = screen.cluster.inside
         engine = screen.cluster.snapshot.engine
-        self._api_version = engine.api_version if engine is not None else ""
+        self._command = equal_command(engine.api_version, rootless=engine.rootless) if engine else equal_command()
         self._wanting = [one for one in entered if one.wants_helper]
 
     def title(self) -> str:
@@ -105,7 +105,7 @@ class HelperQuestion(Content):
         sheet.fact("image", "made on the node, which lends its programs; ", ("nothing is pulled", "strong bold"))
         sheet.fact("may", f"{', '.join(CAPABILITIES)}; not privileged")
         sheet.fact("ends", "with dnet-tui, also when that is killed; then it is removed")
-        sheet.fact("equals", cut_text(equal_command(self._api_version), cells - _LABEL))
+        sheet.fact("equals", cut_text(self._command, cells - _LABEL))
         if self._without:
             sheet.gap()
             sheet.fact("without", "what only a helper would see stays ", ("unknown", "strong bold"))
@@ -124,7 +124,7 @@ class HelperQuestion(Content):
     def press(self, key: str, character: str | None) -> bool:
         if key != "c":
             return False
-        self._screen.copy(equal_command(self._api_version), "the command")
+        self._screen.copy(self._command, "the command")
         return True
 
     def chosen(self, act: str) -> None:

@@ -104,7 +104,8 @@ def answer(line: str) -> None:
     asked = json.loads(line)
     with _room:
         try:
-            enter(asked.setdefault("at", ""))
+            if asked.setdefault("at", "") or asked["do"] != "process":  # that one only shows that we are alive
+                enter(asked["at"])
             found = QUESTIONS[asked["do"]](asked)
         except OSError as error:
             found = {"problem": error.strerror or str(error)}

@@ -104,26 +104,55 @@ class Processes:
         found = [pid for pid in self.known.get(container, ()) if container in read("/proc/%d/cgroup" % pid)]
         if not found:
             self.look()
-            found = self.known.get(container, [])
+            found = self.known.get(container) or _below_shim(container)
         return found
 
     def look(self) -> None:
         """Reads which container each process of this node is in."""
         found = {}  # type: dict[str, list[int]]
-        for name in os.listdir("/proc"):
-            if name.isdigit():
-                match = _CONTAINER.search(read("/proc/%s/cgroup" % name))
-                if match:
-                    found.setdefault(match.group(), []).append(int(name))
+        for pid in _pids():
+            match = _CONTAINER.search(read("/proc/%d/cgroup" % pid))
+            if match:
+                found.setdefault(match.group(), []).append(pid)
         for pids in found.values():
             pids.sort(key=lambda pid: (not _is_first(pid), pid))
         self.known = found
 
 
+def _pids() -> "list[int]":
+    return [int(name) for name in os.listdir("/proc") if name.isdigit()]
+
+
+def _is_rootless() -> bool:
+    """Tells whether we are root only in a user namespace, as a helper container on a rootless engine is."""
+    return read("/proc/self/uid_map").split()[1:2] not in ([], ["0"])
+
+
+def _below_shim(container: str) -> "list[int]":
+    """Returns the descendants of the container's containerd shim. A rootless engine without systemd has no cgroups."""
+    if not _is_rootless():
+        return []
+    children, pids = {}, []  # type: dict[int, list[int]], list[int]
+    for pid in _pids():
+        for parent in read("/proc/%d/stat" % pid).rpartition(")")[2].split()[1:2]:
+            children.setdefault(int(parent), []).append(pid)
+    for parent in children:
+        # A container can fake the command line, but it cannot be in our PID namespace with it.
+        if "\0-id\0%s\0" % container in read("/proc/%d/cmdline" % parent) and len(_inner_pids(parent)) == 1:
+            pids.extend(children[parent])
+    for pid in pids:
+        pids.extend(children.pop(pid, ()))
+    return sorted(pids, key=lambda pid: (not _is_first(pid), pid))
+
+
+def _inner_pids(pid: int) -> "list[str]":
+    """Returns the numbers of a process in each PID namespace, from ours inwards."""
+    return "".join(re.findall(r"^NSpid:(.*)$", read("/proc/%d/status" % pid), re.MULTILINE)).split()
+
+
 def _is_first(pid: int) -> bool:
     """Tells whether it is process 1 of its container."""
-    numbers = re.search(r"^NSpid:.*\s(\d+)$", read("/proc/%d/status" % pid), re.MULTILINE)
-    return bool(numbers) and numbers.group(1) == "1"  # type: ignore[union-attr]
+    return _inner_pids(pid)[-1:] == ["1"]
 
 
 PROCESSES = Processes()
@@ -141,6 +170,8 @@ def enter(place: str) -> None:
         path = "/proc/%d/ns/net" % pids[0]
     else:
         path = os.path.join(KEPT, kept(place))
+    if not place and not os.access(path, os.R_OK) and _is_rootless():
+        raise OSError("the engine is rootless, and cannot enter the node's own network")
     descriptor = os.open(path, os.O_RDONLY)
     try:
         if _LIBC.setns(descriptor, _NETWORK):
