@@ -183,6 +183,8 @@ _ENDS = {Progress.CONVERGED: Phase.DONE, Progress.FAILED: Phase.FAILED, Progress
 def _phase(service: Service, convergence: Convergence) -> Phase:
     """Corrects the phase of a requested rollback, which the judgement reports as converged."""
     state = service.update.state if service.update is not None else ""
+    if state == "rollback_started" and convergence.progress.ended:  # see ``rollback_left_open``
+        return Phase.ROLLED_BACK if convergence.progress is Progress.CONVERGED else Phase.FAILED
     return _PHASES.get(state) or _ENDS.get(convergence.progress, Phase.STARTING)
 
 

@@ -178,7 +178,8 @@ def service_health(
     if running < wanted and waiting:
         return _pending(base, count, waiting)
     rollout = service.update.state if service.update else ""
-    if service.update and rollout in ("updating", "rollback_started"):
+    finished = running >= wanted and tasks is not None and rollback_left_open(service, tasks, nodes)
+    if service.update and rollout in ("updating", "rollback_started") and not finished:
         return _rollout(base, service, tasks, now)
     if service.update and rollout in ("paused", "rollback_paused"):
         what = "rollback" if rollout == "rollback_paused" else "update"
@@ -196,6 +197,19 @@ def service_health(
         until = settles if until is None else min(settles, until)
         return replace(base, word="failing", reason=reason, since=first, until=until)
     return replace(base, reason=count if running == wanted else f"{running} run, {wanted} wanted")
+
+
+def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> bool:
+    """Tells whether a rollback has no task left to replace, and Swarm may never mark it as completed.
+
+    Only swarmkit's updater does that. It never runs for a job, and for a global service only if a task stays on an
+    active node; one that became active later does not start it."""
+    update = service.update
+    if update is None or update.state != "rollback_started" or service.mode is Mode.REPLICATED:
+        return False
+    start = update.started or 0.0
+    holders = (nodes.get(t.node_id) for t in tasks if not t.is_over and (t.created or 0.0) < start)
+    return service.is_job or not any(node and node.takes_tasks and (node.updated or 0.0) < start for node in holders)
 
 
 def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:

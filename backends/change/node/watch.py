@@ -22,8 +22,6 @@ class NodeWatch:
     """True where it is to become empty."""
     role: str = ""
     """``manager`` or ``worker`` where that changes."""
-    listed: float = 0.0
-    """Time of the last task listing before it was sent: only a later one shows what moved."""
 
 
 def judge_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
@@ -54,7 +52,7 @@ def _drained(watch: NodeWatch, node: Node, snapshot: Snapshot) -> Convergence:
     if not watch.drained or node.state != "ready":
         # Tasks of a node that is down are unknown: do not wait for them.
         return Convergence(Progress.CONVERGED, f"{node.name} is {node.availability}.")
-    if snapshot.listed.get(Kind.TASK, 0.0) <= watch.listed:
+    if Kind.TASK not in snapshot.listed:
         return Convergence(Progress.WORKING, f"Waiting for the tasks of {node.name}.")
     tasks = [t for t in relations(snapshot).tasks_on(node.id) if not t.is_over]
     if tasks:

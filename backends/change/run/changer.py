@@ -324,11 +324,7 @@ class Changer:
 
     def goals(self, prepared: Prepared, outcome: Outcome) -> tuple[Goal, ...]:
         """Goals to watch after the engine took the change."""
-        if not is_watched(prepared.plan.request):
-            return ()
-        listed = self.cluster.snapshot.listed.get(Kind.TASK, 0.0)
-        found = watches(outcome, prepared.compiled, prepared.known)
-        return tuple(replace(goal, listed=listed) if isinstance(goal, NodeWatch) else goal for goal in found)
+        return watches(outcome, prepared.compiled, prepared.known) if is_watched(prepared.plan.request) else ()
 
     async def follow(
         self, prepared: Prepared, outcome: Outcome, goals: Sequence[Goal], tell: Tell, *, patient: bool = False

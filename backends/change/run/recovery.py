@@ -36,7 +36,8 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import image_segments, segment
 from backends.change.story import Story, Together
 from backends.errors import BackendError, NotFound
-from backends.model import Key, Kind
+from backends.model import Key, Kind, Service, Task
+from backends.state.service_health import rollback_left_open
 from backends.state.wording import listing, plural
 from backends.wire import rfc3339
 
@@ -392,13 +393,22 @@ class Recovering(AllOrNone):
                 continue
             while clock.monotonic() < end and not operation.running.hurry.is_set():
                 try:
-                    current = await _inspect(self.changer, step, step.id)
+                    if not await _is_rolling_out(self.changer, step.id):
+                        break
                 except BackendError:
                     return
-                if nested(current, "UpdateStatus", "State") not in ("updating", "rollback_started"):
-                    break
                 tell(f"waiting for the rollout of {step.name}")
                 await clock.sleep(_LOOKS)
+
+
+async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
+    """Asks the engine whether it is still replacing the tasks of a service. Raises ``BackendError``."""
+    listed = await changer.engine.list(Kind.SERVICE, {"id": [service_id]})
+    service = next((s for s in listed if isinstance(s, Service) and s.id == service_id), None)
+    if service is None or service.update is None or service.update.state not in ("updating", "rollback_started"):
+        return False
+    tasks = [t for t in await changer.engine.list(Kind.TASK, {"service": [service_id]}) if isinstance(t, Task)]
+    return not rollback_left_open(service, tasks, changer.cluster.snapshot.nodes)
 
 
 def _waves(commands: Sequence[Command]) -> list[list[int]]:

@@ -70,6 +70,7 @@ def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence
     took = f" in {_seconds(seconds)}" if standings and (compiled.writes or not compiled.unchanged) else ""
     completed = sum(standing.completed for standing in standings)
     took += f"; {plural(completed, 'task')} completed" if completed else ""
+    took += "".join(f"; {standing.note}" for standing in standings if standing.note)
     return ChangeResult(Ending.DONE, f"{name} {done(compiled)}{took}", outcome, seconds)
 
 

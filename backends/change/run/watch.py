@@ -17,7 +17,7 @@ from backends.change.spec import as_object
 from backends.change.steps import Compiled, SpecChange
 from backends.change.story import Effect
 from backends.change.verbs import verb_of
-from backends.model import Changes, Kind, LinkState, Service, Snapshot
+from backends.model import Changes, Key, Kind, LinkState, Service, Snapshot
 from backends.quoting import command_line
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
@@ -41,9 +41,12 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
         for step, answer in zip(outcome.done, outcome.answers, strict=False)
         if step.path == "/services/create"
     ]
-    for target in compiled.targets:
+    # A write is repeated with a later version if its object has moved on since the plan.
+    versions = {step.parsed.name: int(step.parsed.params.get("version", 0)) for step in outcome.done}
+    for planned in compiled.targets:
+        target = replace(planned, version=versions.get(planned.id, planned.version))
         if target.kind == "node":
-            found.append(_node(target, before))
+            found.append(_node(target))
         if target.kind != "service":
             continue
         rolling = any("rollback=previous" in step.path for step in compiled.writes)
@@ -74,13 +77,13 @@ def _unchanged(service: Service, before: Snapshot) -> Watch:
     )
 
 
-def _node(target: SpecChange, before: Snapshot) -> NodeWatch:
+def _node(target: SpecChange) -> NodeWatch:
     was, now = as_object(target.before), as_object(target.after)
     role = str(now.get("Role", "")) if now.get("Role") != was.get("Role") else ""
     drained = now.get("Availability") == "drain" and was.get("Availability") != "drain"
     # A spec that is as it was gets no new version.
     version = target.version if was != now else -1
-    return NodeWatch(target.id, target.name, version, drained, role, before.listed.get(Kind.TASK, 0.0))
+    return NodeWatch(target.id, target.name, version, drained, role)
 
 
 #: Seconds to wait for the error of the task that ended a rollout.
@@ -89,10 +92,50 @@ _REASON = 8.0
 _WAITS = 15.0
 #: Seconds of silence after which the state of the change is unknown.
 _SILENT = 60.0
+#: Seconds between two looks for a newer listing; one that changes nothing is not announced.
+_RELOOK = 0.1
 _UNKNOWN = "Its progress is unknown: "
 #: Services that are named in a line of progress.
 _NAMED = 4
 _GONE = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DENIED})
+
+
+class _Freshness:
+    """Tells whether snapshots are recent enough to end the watch of a goal. Objects and tasks are listed separately,
+    and either listing may be older than the write. Only the snapshots' own times are compared."""
+
+    def __init__(self, goal: Goal) -> None:
+        self._goal = goal
+        self._key = Key(Kind.SERVICE, goal.service_id) if isinstance(goal, Watch) else Key(Kind.NODE, goal.node_id)
+        self._version: int | None = None
+        """The object's version as last seen."""
+        self._read = 0.0
+        """Time of the listing that brought that version."""
+        self._absences: set[float] = set()
+        """Times of the listings that lacked the object."""
+
+    def awaited(self, snapshot: Snapshot) -> str:
+        """Says what has to be read anew; empty if nothing has. Call it with every snapshot."""
+        key, goal = self._key, self._goal
+        current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
+        listed = snapshot.listed.get(key.kind, 0.0)
+        if current is None:
+            # The first listing is from before the write, and the second may have been under way then.
+            self._absences.add(listed)
+            removed = self._version is not None or key in snapshot.as_of or len(self._absences) > 2
+            return "" if removed else f"Waiting for the {key.kind} to appear."
+        read = max(listed, snapshot.as_of.get(key, 0.0))
+        # The engine's clock may be set back.
+        self._read = min(self._read, read) if current.version == self._version else read
+        self._version = current.version
+        tasks_read = snapshot.listed.get(Kind.TASK)
+        if isinstance(goal, Watch):
+            tasks_read = snapshot.tasks_of.get(key.id, tasks_read)
+            if Kind.NODE not in snapshot.listed:
+                return "Waiting for the list of nodes."
+        elif not goal.drained or snapshot.nodes[key.id].state != "ready":
+            return ""
+        return f"Waiting for the tasks of {current.name}." if tasks_read is not None and tasks_read < self._read else ""
 
 
 class ChangeWatcher:
@@ -105,6 +148,7 @@ class ChangeWatcher:
         self._since: dict[str, float] = {}
         """Since when something has been so: ``seen``, ``full``, ``stopped``, ``waits``, ``silent``."""
         self._ended: Convergence | None = None
+        self._freshness = _Freshness(target)
 
     @property
     def elapsed(self) -> float:
@@ -126,7 +170,7 @@ class ChangeWatcher:
 
     def _judged(self, snapshot: Snapshot, now: float) -> Convergence:
         if isinstance(self.target, NodeWatch):
-            return self._heard(judge_node(self.target, snapshot), snapshot, now)
+            return self._heard(self._if_fresh(judge_node(self.target, snapshot), snapshot), snapshot, now)
         steady = now - self._since.get("full", now)
         service = snapshot.services.get(self.target.service_id)
         if service is not None and service.version > self.target.version:
@@ -134,7 +178,17 @@ class ChangeWatcher:
         seen = now - self._since["seen"] if "seen" in self._since else None
         standing = judge(self.target, snapshot, elapsed=now - self._begun, steady=steady, seen=seen)
         self._lasts("full", standing.wanted > 0 and standing.running == standing.wanted, now)
-        return self._heard(self._without_node(self._with_reason(standing, now), now), snapshot, now)
+        standing = self._without_node(self._with_reason(standing, now), now)
+        return self._heard(self._if_fresh(standing, snapshot), snapshot, now)
+
+    def _if_fresh(self, standing: Convergence, snapshot: Snapshot) -> Convergence:
+        """Holds back a result until the snapshot has caught up with the write."""
+        awaited = self._freshness.awaited(snapshot)
+        # A manager that demoted itself gets no further listings.
+        blind = isinstance(self.target, NodeWatch) and standing.progress is Progress.CONVERGED and self.target.role
+        if not awaited or not standing.progress.ended or blind:
+            return standing
+        return replace(standing, progress=Progress.WORKING, sentence=awaited, wait=_RELOOK)
 
     def _lasts(self, what: str, so: bool, now: float) -> float:
         """For how many seconds something has been so."""

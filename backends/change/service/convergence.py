@@ -10,9 +10,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from backends.model import Kind, Service, Snapshot, Task
+from backends.model import Kind, Mode, Service, Snapshot, Task
+from backends.state.placement import placement
 from backends.state.relations import relations
-from backends.state.service_health import completed_tasks, wanted_tasks
+from backends.state.service_health import completed_tasks, rollback_left_open, wanted_tasks
 from backends.state.wording import duration, listing, plural
 
 
@@ -82,6 +83,8 @@ class Convergence:
     """Replicas that exited with 0 and are not restarted; they count as ``running``."""
     hint: str = ""
     """The fix for a failure, where it is not a rollback of the change."""
+    note: str = ""
+    """A limit of the success: ``no node can run web``."""
 
 
 _Facts = tuple[int, int, tuple[str, ...], str]
@@ -91,22 +94,24 @@ def judge(
     watch: Watch, snapshot: Snapshot, *, elapsed: float = 0.0, steady: float = 0.0, seen: float | None = None
 ) -> Convergence:
     """Judges a change in a snapshot. All times are seconds: ``elapsed`` since it was sent, ``steady`` since all tasks
-    have been running, ``seen`` since the service was seen with the change; ``None`` where it was not yet."""
+    have been running, ``seen`` since the service was seen with the change; ``None`` where it was not yet.
+    The snapshot is taken at its word: ``ChangeWatcher`` holds back a result that rests on old listings."""
     service = snapshot.services.get(watch.service_id)
     if service is None:
-        if elapsed < _UNSEEN and (watch.version == 0 or not watch.written) and seen is None:
-            return Convergence(Progress.WORKING, "Waiting for the service to appear.", wait=_UNSEEN - elapsed)
         return Convergence(Progress.GONE, "The service is gone.")
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if t.iteration == service.iteration]
     if service.version <= watch.version:
         before = (0, _wanted(service, snapshot), (), _waiting(service, tasks, watch))
         return Convergence(Progress.WORKING, f"Waiting for {service.name} to change.", *before)
     elapsed = elapsed if seen is None else seen
-    ours = _rollout(service, watch)
+    ours, replaces = _rollout(service, watch), watch.replaces
     # Without a rollout there was nothing to replace.
     watch = replace(watch, replaces=watch.replaces and (ours is not None or elapsed < _LEAD))
     fresh = [t for t in tasks if _is_new(t, watch)]
-    running = sum(1 for t in fresh if t.state == "running" and t.desired_state == "running")
+    # Swarm leaves tasks alone that match the spec already, and those of a global service on a paused node.
+    paused = {n.id for n in snapshot.nodes.values() if n.availability == "pause" and service.mode is Mode.GLOBAL}
+    live = [t for t in tasks if t.state == "running" and t.desired_state == "running"]
+    running = sum(1 for t in live if _is_new(t, watch) or ours == "completed" or t.node_id in paused)
     if not watch.replaces and not _tasks_known(service, snapshot) and service.has_counts:
         running = service.running
     wanted = _wanted(service, snapshot)
@@ -116,8 +121,16 @@ def judge(
     completed = [t for t in completed_tasks(service, tasks, snapshot.nodes) if _is_new(t, watch)]
     done = 0 if service.is_job else max(0, min(len(completed), wanted - running))
     facts = (running + done, wanted, _failures(relevant), _waiting(service, tasks, watch))
+    if not wanted and service.mode is Mode.GLOBAL_JOB and not placement(service, snapshot).fitting:
+        return _without_tasks(service, facts, elapsed)
     if service.is_job:
         return _job(service, fresh, facts)
+    known = _tasks_known(service, snapshot)
+    if watch.rolling_back and known and rollback_left_open(service, tasks, snapshot.nodes):
+        ours = None
+        watch = replace(watch, started_before=None)
+    if not wanted and service.mode is Mode.GLOBAL and ours is None and not _leaving(tasks, snapshot):
+        return _without_tasks(service, facts, elapsed)
     if done and (standing := _one_shot(service, ours, fresh, facts, done, elapsed)) is not None:
         return standing
     if ours in _ROLLOUT_WORDS:
@@ -131,13 +144,14 @@ def judge(
     if not watch.written and not any(t.failed for t in tasks):
         left = min(left, _MONITOR - steady)  # nothing suggests that it needs its whole monitor period
     tried = sum(t.failed for t in relevant)
-    return replace(_counted(service, facts, left, tried, alive, _leaving(tasks, snapshot)), completed=done)
+    standing = _counted(service, facts, left, tried, alive, _leaving(tasks, snapshot))
+    kept = [snapshot.node_name(t.node_id) for t in live if t.node_id in paused and replaces and t.id in watch.old_tasks]
+    note = f"{service.name} keeps its old task on paused {listing(sorted(kept))}" if kept else ""
+    return replace(standing, completed=done, note=note)
 
 
 #: A rollout is marked in the service within this many seconds; later there was nothing to replace.
 _LEAD = 3.0
-#: A new service is heard of within this many seconds, also where the engine or the way to it is slow.
-_UNSEEN = 30.0
 #: Swarm's default monitor period in seconds.
 _MONITOR = 5.0
 #: Failed tasks, without one that runs, after which a change counts as failed.
@@ -165,6 +179,14 @@ def _under_way(state: str, service: Service, watch: Watch, facts: _Facts) -> Con
     if state == "rollback_completed":
         return Convergence(Progress.CONVERGED, f"{service.name} is rolled back.", *facts)
     return Convergence(Progress.WORKING, f"{service.name} is {word}: {running} of {wanted} tasks replaced.", *facts)
+
+
+def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergence:
+    """Judges a global service or job that no node can run."""
+    note = f"no node can run {service.name}"
+    if elapsed < _LEAD:  # a node that was changed a moment ago may not be known yet
+        return Convergence(Progress.WORKING, f"Waiting for a node that can run {service.name}.", wait=_LEAD - elapsed)
+    return Convergence(Progress.CONVERGED, f"No node can run {service.name}.", *facts, note=note)
 
 
 def _one_shot(
@@ -235,7 +257,7 @@ def _because(sentence: str, service: Service, failures: Sequence[str]) -> str:
 def _job(service: Service, tasks: Sequence[Task], facts: _Facts) -> Convergence:
     running, wanted, failures, _ = facts
     done = sum(1 for t in tasks if t.state == "complete")
-    if done >= wanted > 0:
+    if done >= wanted > 0 or service.replicas == 0:
         return Convergence(Progress.CONVERGED, f"{service.name} completed: {plural(done, 'task')}.", *facts)
     if failures and not any(not t.is_over for t in tasks):
         return Convergence(Progress.FAILED, f"{service.name} failed: {failures[0]}", *facts)
@@ -250,7 +272,9 @@ def _leaving(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
 
 def _monitor(service: Service) -> float:
     """Seconds for which all tasks have to run."""
-    return service.update_config.monitor if service.update_config is not None else _MONITOR
+    back = service.update is not None and service.update.state == "rollback_started"
+    config = service.rollback_config if back else service.update_config
+    return config.monitor if config is not None else _MONITOR
 
 
 def _counted(service: Service, facts: _Facts, left: float, tried: int, alive: bool, leaving: bool) -> Convergence:

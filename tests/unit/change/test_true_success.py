@@ -12,6 +12,7 @@ from backends.change.run.overwritten import overwritten
 from backends.change.service.convergence import Progress, Watch, judge
 from backends.change.steps import SpecChange
 from backends.model import Kind, Mode, RestartPolicy, Snapshot, Task, UpdateStatus
+from backends.rollouts.rollout import Phase, rollout
 from backends.state.service_health import ServiceHealth, service_health
 from tests.unit.change.world import NOW, by_id, task, world
 
@@ -95,6 +96,60 @@ def test_errors_of_a_spec_that_was_rolled_back_do_not_fail_a_later_change() -> N
     assert judge(watch, _world(*failed, starting, replicas=1), elapsed=4.0).progress is Progress.WORKING
     second = msgspec.structs.replace(starting, slot=2)
     assert _health(_world(*failed, task("ok", "s-web", 1, "mgr"), second, updated=NOW - 2)).word == "starting"
+
+
+ROLLBACK = replace(UPDATE, rolling_back=True)
+LEFT_OPEN: dict[str, Any] = {"update": UpdateStatus(state="rollback_started", started=NOW), "previous_image": "web:2"}
+GLOBAL: dict[str, Any] = {"mode": Mode.GLOBAL, "replicas": None}
+
+
+@pytest.mark.parametrize("mode", [Mode.GLOBAL, Mode.GLOBAL_JOB])
+@pytest.mark.parametrize(("watch", "status"), [(CREATE, {}), (UPDATE, {}), (ROLLBACK, LEFT_OPEN)])
+def test_a_service_that_no_node_can_run_ends_the_wait_and_says_so(mode: Mode, watch: Watch, status: Any) -> None:
+    snapshot = _world(mode=mode, replicas=None, desired=0, constraints=("node.labels.none==1",), **status)
+    assert judge(watch, snapshot, elapsed=1.0).progress is Progress.WORKING
+    standing = judge(watch, snapshot, elapsed=4.0)
+    assert (standing.progress, standing.note) == (Progress.CONVERGED, "no node can run web")
+
+
+def test_a_job_without_tasks_ends_the_wait_only_if_none_will_come() -> None:
+    assert judge(UPDATE, _world(mode=Mode.REPLICATED_JOB, replicas=0)).progress is Progress.CONVERGED
+    waiting = _world(mode=Mode.GLOBAL_JOB, replicas=None, desired=0)
+    assert judge(UPDATE, waiting, elapsed=60.0).progress is Progress.WORKING
+
+
+@pytest.mark.parametrize("watch", [ROLLBACK, replace(ROLLBACK, replaces=False, written=False)])
+def test_a_rollback_that_swarm_leaves_open_is_judged_by_its_tasks(watch: Watch) -> None:
+    def world_of(*tasks: Task) -> Snapshot:
+        return _world(*tasks, constraints=("node.id==mgr",), **GLOBAL, **LEFT_OPEN)
+
+    new, old = task("new", "s-web", 0, "mgr", created=NOW + 1), task("old1", "s-web", 0, "mgr", created=NOW - 9)
+    assert judge(watch, world_of(new), elapsed=9.0, steady=1.0).progress is Progress.WORKING
+    assert judge(watch, world_of(new), elapsed=9.0, steady=6.0).progress is Progress.CONVERGED
+    assert judge(watch, world_of(old), elapsed=9.0, steady=6.0).progress is Progress.WORKING
+    assert judge(watch, world_of(_ended("new", 0, "failed", created=NOW + 1))).progress is Progress.FAILED
+    assert (_health(world_of(new)).word, _health(world_of(old)).word) == ("healthy", "updating")
+
+
+def test_the_rollout_view_ends_a_rollback_that_swarm_leaves_open() -> None:
+    def phase(state: str) -> Phase:
+        run = _ended("a", 1, state, desired_state="complete", created=NOW + 1)
+        snapshot = _world(run, mode=Mode.REPLICATED_JOB, replicas=1, **LEFT_OPEN)
+        return rollout(snapshot.services["s-web"], snapshot, NOW + 9).phase
+
+    assert [*map(phase, ("running", "complete", "failed"))] == [Phase.ROLLING_BACK, Phase.ROLLED_BACK, Phase.FAILED]
+
+
+def test_tasks_that_a_rollout_leaves_alone_do_not_keep_it_waiting() -> None:
+    completed = UpdateStatus(state="completed", started=NOW)
+    tasks = (task("new", "s-web", 1, "mgr", created=NOW), task("old2", "s-web", 2, "w1"))
+    assert judge(UPDATE, _world(*tasks, update=completed)).progress is Progress.CONVERGED
+    snapshot = _world(task("old1", "s-web", 0, "w1"), constraints=("node.id==w1",), **GLOBAL, **LEFT_OPEN)
+    paused = msgspec.structs.replace(snapshot.nodes["w1"], availability="pause")
+    standing = judge(ROLLBACK, replace(snapshot, nodes={**snapshot.nodes, "w1": paused}), elapsed=9.0, steady=9.0)
+    assert (standing.progress, standing.note) == (Progress.CONVERGED, "web keeps its old task on paused w1")
+    active = msgspec.structs.replace(paused, availability="active", updated=NOW + 60)
+    assert _health(replace(snapshot, nodes={**snapshot.nodes, "w1": active})).word == "healthy"
 
 
 def _spec(image: str, replicas: int = 1) -> dict[str, Any]:

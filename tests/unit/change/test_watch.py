@@ -14,10 +14,10 @@ from backends.change.line import parse_line
 from backends.change.node.watch import NodeWatch, judge_node
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.watch import ChangeWatcher, is_watched, told, watch_all, watches
+from backends.change.run.watch import ChangeWatcher, Goal, is_watched, told, watch_all, watches
 from backends.change.service.convergence import Convergence, Progress, Watch, judge
 from backends.change.steps import ApiCall, Compiled, SpecChange
-from backends.model import Changes, Link, LinkState, ManagerStatus, Mode, Snapshot, UpdateStatus
+from backends.model import Changes, Key, Kind, Link, LinkState, ManagerStatus, Mode, Snapshot, UpdateStatus
 from tests.unit.change.world import NOW, by_id, task, world
 
 
@@ -177,16 +177,65 @@ def test_a_job_is_done_when_its_tasks_completed(states: tuple[str, ...], progres
 
 
 def test_a_service_that_goes_is_an_end() -> None:
-    # THEN, but not before it can have been seen
+    # THEN at once where it was there
     empty = replace(world(), services=by_id())
-    assert judge(CREATE, empty, elapsed=9.0).progress is Progress.WORKING
-    assert judge(CREATE, empty, elapsed=31.0).progress is Progress.GONE
-    assert judge(UPDATE, empty, elapsed=0.5).progress is Progress.GONE
-    # and at once where it was there
     watcher = ChangeWatcher(CREATE, Hand(empty))
     assert watcher.look(empty).progress is Progress.WORKING
     assert watcher.look(_world()).progress is Progress.WORKING
     assert watcher.look(empty).progress is Progress.GONE
+
+
+def _listed(snapshot: Snapshot, kind: Kind, at: float) -> Snapshot:
+    return replace(snapshot, listed={**snapshot.listed, kind: at})
+
+
+@pytest.mark.parametrize("goal", [CREATE, UPDATE, replace(UPDATE, written=False), NodeWatch("new", "new", 4)])
+def test_an_object_that_the_snapshot_lacks_is_gone_only_by_news_from_after_the_write(goal: Goal) -> None:
+    # GIVEN a snapshot from before the object was created
+    key = Key(Kind.SERVICE, "s-web") if isinstance(goal, Watch) else Key(Kind.NODE, "new")
+    old = replace(world(), services=by_id())
+    hand: Any = Hand(old)
+    watcher = ChangeWatcher(goal, hand)
+    assert watcher.look(old).sentence == f"Waiting for the {key.kind} to appear."
+    # THEN neither time ends the watch, nor a listing that may have been under way
+    hand.pass_time(600.0)
+    assert watcher.look(old).progress is Progress.WORKING
+    assert watcher.look(_listed(old, key.kind, NOW + 1)).progress is Progress.WORKING
+    # but the next listing does, and so does the event of its removal
+    assert watcher.look(_listed(old, key.kind, NOW + 2)).progress is Progress.GONE
+    assert ChangeWatcher(goal, hand).look(replace(old, as_of={key: NOW + 1})).progress is Progress.GONE
+
+
+@pytest.mark.parametrize(
+    ("stale", "result"),
+    [
+        (_world(task("old1", "s-web", 1, "mgr", "failed", error="exit (1)")), Progress.FAILED),
+        (_world(replicas=0), Progress.CONVERGED),
+    ],
+)
+def test_tasks_that_were_listed_before_the_change_decide_nothing(stale: Snapshot, result: Progress) -> None:
+    # GIVEN a service that was read after its tasks
+    snapshot = replace(stale, as_of={Key(Kind.SERVICE, "s-web"): NOW + 5}, tasks_of={"s-web": NOW})
+    watcher = ChangeWatcher(Watch("s-web", False, OLD, 0.0, version=8), Hand(snapshot))
+    waiting = watcher.look(snapshot)
+    assert (waiting.progress, waiting.sentence) == (Progress.WORKING, "Waiting for the tasks of web.")
+    assert waiting.wait is not None
+    # THEN they count once they are read again, even if the service has been read again as well
+    later = replace(_listed(snapshot, Kind.SERVICE, NOW + 7), tasks_of={"s-web": NOW + 6})
+    assert watcher.look(later).progress is result
+
+
+def test_a_write_that_was_repeated_is_watched_from_the_version_that_it_replaced() -> None:
+    # GIVEN a write that was planned at version 8, and accepted at version 9
+    request = parse_line("docker service scale web=3")
+    assert isinstance(request, Request)
+    outcome = Outcome(request, OutcomeState.DONE, "Done.", (ApiCall("POST", "/services/s-web/update?version=9"),))
+    compiled = Compiled(request, (), (), (SpecChange("service", "s-web", "web", 8, {}, {}),))
+    snapshot = _world(*OLD_TASKS)
+    (goal,) = watches(outcome, compiled, snapshot)
+    assert isinstance(goal, Watch)
+    # THEN version 9 is not taken for its result
+    assert judge(goal, snapshot, elapsed=60.0, steady=60.0).sentence == "Waiting for web to change."
 
 
 def test_the_engines_count_stands_in_for_tasks_that_are_not_listed() -> None:
@@ -377,14 +426,16 @@ def _nodes(**changed: Any) -> Snapshot:
 
 def test_a_drained_node_is_done_when_its_tasks_are_gone() -> None:
     # GIVEN a node that is to be drained
-    target = NodeWatch("w1", "w1", version=4, drained=True, listed=NOW - 1)
+    target = NodeWatch("w1", "w1", version=4, drained=True)
     full = _nodes(availability="drain")
     # THEN it is worked on until a listing of later than that shows no task
     assert judge_node(target, world()).progress is Progress.WORKING
     assert judge_node(target, full).sentence == "3 tasks left on w1."
     empty = replace(full, tasks={id: t for id, t in full.tasks.items() if t.node_id != "w1"})
     assert judge_node(target, empty).progress is Progress.CONVERGED
-    assert judge_node(replace(target, listed=NOW), empty).progress is Progress.WORKING
+    watcher = ChangeWatcher(target, Hand(empty))
+    assert watcher.look(_listed(empty, Kind.NODE, NOW + 1)).sentence == "Waiting for the tasks of w1."
+    assert watcher.look(_listed(empty, Kind.TASK, NOW + 2)).progress is Progress.CONVERGED
 
 
 def test_a_promoted_node_is_done_when_the_managers_reach_it() -> None:
