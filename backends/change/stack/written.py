@@ -260,7 +260,7 @@ class _Writer:
         if not any(variable == f"{name}=" for name, variable in last.items()):
             return list(last.values())
         # The CLI replaces an empty value by the caller's variable of that name. No variable is called ``NAME=``.
-        self.comments.append('"NAME=": null keeps a variable empty; to give it a value, write NAME: value')
+        self.comments.append("NAME=: null keeps a variable empty; to give it a value, write NAME: value")
         parts = (variable.partition("=") for variable in last.values())
         return {name if value else name + equals: value or None for name, equals, value in parts}
 

@@ -134,8 +134,8 @@ def _below_shim(container: str) -> "list[int]":
         return []
     children, pids = {}, []  # type: dict[int, list[int]], list[int]
     for pid in _pids():
-        for parent in read("/proc/%d/stat" % pid).rpartition(")")[2].split()[1:2]:
-            children.setdefault(int(parent), []).append(pid)
+        for field in read("/proc/%d/stat" % pid).rpartition(")")[2].split()[1:2]:
+            children.setdefault(int(field), []).append(pid)
     for parent in children:
         # A container can fake the command line, but it cannot be in our PID namespace with it.
         if "\0-id\0%s\0" % container in read("/proc/%d/cmdline" % parent) and len(_inner_pids(parent)) == 1:
