@@ -17,7 +17,7 @@ async def test_a_port_is_forwarded_listed_and_closed() -> None:
     async with stage("containers") as s:
         # WHEN F is pressed on a container THEN its port is asked for
         await s.pilot.press("slash", *"toolbox", "enter", "F")
-        await s.see(":forward")
+        await s.see(":forward --port")
         await s.pilot.press(*"80", "enter")
         await s.see("here → port 80 of toolbox")
         (made,) = s.app.main.forwards.open.values()

@@ -56,9 +56,10 @@ def _can_forward(context: ActionContext) -> Applies:
 
 
 def _ask(context: ActionContext) -> None:
-    """Opens the line with the first port that the container declares."""
+    """Opens the line with the first port that the container declares. Without one, ``--port`` keeps completion from
+    proposing other containers."""
     declared = exposed(context.ui, context.snapshot, context.targets[0])
-    context.ui.edit_command(f"forward {declared[0] if declared else ''}")
+    context.ui.edit_command(f"forward {declared[0] if declared else '--port '}")
 
 
 class _Request(NamedTuple):
