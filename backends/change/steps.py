@@ -80,6 +80,8 @@ class ApiCall:
         path, _, params = self.path.partition("?")
         collection, _, rest = path.removeprefix("/").partition("/")
         name, action = (rest, "remove") if self.method == "DELETE" else rest.rpartition("/")[::2]
+        if self.reads and not name:  # ``/networks/back``
+            name, action = action, ""
         return ParsedPath(collection, unquote(name), action, dict(parse_qsl(params)))
 
     @property
@@ -292,6 +294,12 @@ def segment(text: str) -> str:
 def image_segments(name: str) -> str:
     """The reference of an image in a path, where its slashes stay."""
     return "/".join(map(segment, filter(None, name.split("/"))))
+
+
+def inspect_path(collection: str, name: str) -> str:
+    """The path that reads an object by its name or ID; a service without the defaults that the engine would add."""
+    tail = {"containers": "/json", "images": "/json", "services": "?insertDefaults=false"}.get(collection, "")
+    return f"/{collection}/{image_segments(name) if collection == 'images' else segment(name)}{tail}"
 
 
 def named(kind: str, name: str) -> str:

@@ -10,14 +10,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from types import MappingProxyType
 from typing import Any
-from urllib.parse import unquote
 
 from backends.api import Json
 from backends.change.cli.flags import Source
 from backends.change.names import find
 from backends.change.request import Request
 from backends.change.run.identity import Identities
-from backends.change.steps import Lookup, segment
+from backends.change.steps import ApiCall, Lookup, segment
 from backends.change.verbs import verb_of
 from backends.errors import NotFound
 from backends.model import Key, Kind, Snapshot
@@ -94,7 +93,7 @@ class BoundEngine:
 
     async def call(self, method: str, path: str, *, body: Json = None, **more: Any) -> Json:
         """Makes one call; where its object is gone, the error names it."""
-        path, body = self._with_ids(path, body)
+        path, body = self._with_ids(method, path, body)
         try:
             if method == "DELETE" and self._identities is not None:
                 return await self._identities.delete(path, **more)
@@ -106,15 +105,11 @@ class BoundEngine:
             anew = bind_one(lost, self._now()) not in ("", self._bound[lost])
             raise NotFound(gone(lost[1], anew=anew), status=error.status) from error
 
-    def _with_ids(self, path: str, body: Json) -> tuple[str, Json]:
-        where, mark, query = path.partition("?")
-        collection, _, rest = where.removeprefix("/").partition("/")
-        word, slash, act = rest.partition("/")
-        id = next(
-            (id for (kind, name), id in self._bound.items() if (f"{kind}s", name) == (collection, unquote(word))), ""
-        )
-        if id:
-            path = f"/{collection}/{segment(id)}{slash}{act}{mark}{query}"
+    def _with_ids(self, method: str, path: str, body: Json) -> tuple[str, Json]:
+        parsed = ApiCall(method, path).parsed
+        for (kind, name), id in self._bound.items():
+            if (f"{kind}s", name) == (parsed.collection, parsed.name):
+                path = path.replace(f"/{kind}s/{segment(name)}", f"/{kind}s/{segment(id)}", 1)
         # The container of ``network connect`` and ``disconnect`` is in the body.
         held = body.get("Container") if isinstance(body, dict) else None
         if isinstance(body, dict) and isinstance(held, str) and (Kind.CONTAINER, held) in self._bound:

@@ -11,7 +11,7 @@ from backends.api import Json
 from backends.change.image.removal import ImageStore
 from backends.change.service.defaults import normalized
 from backends.change.spec import as_object, nested
-from backends.change.steps import ApiCall, Lookup
+from backends.change.steps import ApiCall, Lookup, inspect_path
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import Snapshot, Volume
 from backends.wire import rfc3339
@@ -85,11 +85,11 @@ class Identities:
 
     async def delete(self, path: str, **more: Any) -> Json:
         """Raises ``ApiError``, with nothing sent, where the object is not the planned one or cannot be looked up."""
-        target, parsed = path.partition("?")[0], ApiCall("DELETE", path).parsed
+        parsed = ApiCall("DELETE", path).parsed
         collection, name = parsed.collection, parsed.name
         if collection in ("volumes", "images"):
             try:
-                current = await self._engine.call("GET", target if collection == "volumes" else f"{target}/json")
+                current = await self._engine.call("GET", inspect_path(collection, name))
                 problem = (self._volume if collection == "volumes" else self._image)(name, current)
             except NotFound:
                 problem = ""  # the engine says so itself, in the words that docker prints

@@ -33,7 +33,8 @@ from backends.change.run.unfinished import (
     folder_of,
 )
 from backends.change.spec import Spec, as_object, nested
-from backends.change.steps import image_segments, segment
+from backends.change.stack.requests import StackDeploy
+from backends.change.steps import inspect_path
 from backends.change.story import Story, Together
 from backends.errors import BackendError, NotFound
 from backends.model import Key, Kind, Service, Task
@@ -117,7 +118,7 @@ class Unfinished:
         know += [note] if note else []
         if undo and (lost := [c.step.name for c in commands if c.step.collection in ("secrets", "configs")]):
             know.append(f"The content of {listing(lost, 8)} is lost.")
-        if not undo and any(command.line.startswith("docker stack deploy") for command in commands):
+        if not undo and any(isinstance(part, StackDeploy) for part in parts):
             know.append("The compose file and its variables are read again, as they are now.")
         return Recovery(
             parts=tuple(part for part in parts if isinstance(part, Request)),
@@ -168,10 +169,8 @@ async def _inspect(changer: Changer, step: Step, word: str) -> Spec | None:
     """The object of a step by ID or name; ``None`` where there is none. Raises ``BackendError``."""
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
-    word = image_segments(word) if step.collection == "images" else segment(word)
-    tail = {"containers": "/json", "images": "/json", "services": "?insertDefaults=false"}.get(step.collection, "")
     try:
-        return as_object(await engine.call("GET", f"/{step.collection}/{word}{tail}"))
+        return as_object(await engine.call("GET", inspect_path(step.collection, word)))
     except NotFound:
         return None
 
@@ -227,7 +226,6 @@ def _is_our_creation(step: Step, current: Spec) -> bool:
 async def _conflict(changer: Changer, recovery: Recovery, command: Command, prepared: Prepared) -> str:
     """Says how a planned command would destroy somebody else's work; empty where it would not."""
     step, steps = command.step, recovery.unfinished.record.steps
-    deploys = command.line.startswith("docker stack deploy")
     ours = {steps[at].target for at in command.positions}
     for write in prepared.compiled.writes:
         if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:
@@ -235,7 +233,7 @@ async def _conflict(changer: Changer, recovery: Recovery, command: Command, prep
                 f"it would {removal.what}, which is not an object of the interrupted change; discard the record, and"
                 " run the command again if that is intended"
             )
-        if deploys and (new := step_of(write, prepared)).planned:
+        if isinstance(prepared.plan.request, StackDeploy) and (new := step_of(write, prepared)).planned:
             if not any((old.name, old.planned) == (new.name, new.planned) for old in steps):
                 return (
                     f"{new.name} would get another spec than was planned: the variables, the compose file, its image or"

@@ -17,7 +17,7 @@ from backends.change.run.settle import Reconnect, is_there, made, open_end, sett
 from backends.change.run.watch import is_watched
 from backends.change.service.merge import merge
 from backends.change.spec import as_object, nested
-from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult
+from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult, query
 from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, Conflict, NotFound, ReadOnly
 from backends.quoting import command_line
@@ -104,8 +104,8 @@ async def send(
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
     """Adds the objects that were created, ``service/ID``, and how one is removed to which the engine gave a name."""
-    steps = [step for step in outcome.done if step.path.partition("?")[0].endswith("/create") and step.body]
-    made = [(step.path.split("/")[1].removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
+    steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
+    made = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
     if made and not entry.undo and not nested(steps[0].body, "Name"):
         kind, id = made[0]
         entry = replace(
@@ -179,8 +179,7 @@ class _Sender:
 
     async def _send_all(self) -> Outcome:
         for number, step in enumerate(self._compiled.writes):
-            path = step.path.partition("?")[0]
-            target = next((one for one in self._compiled.targets if path == f"{one.place}/update"), None)
+            target = next((t for t in self._compiled.targets if step.path.startswith(f"{t.place}/update")), None)
             ended = await self._observed(number, self._with_new_ids(step), target)
             if ended is not None:
                 return ended
@@ -308,7 +307,8 @@ class _Sender:
         if theirs == target.after != target.before:
             return None
         both = merge(as_object(target.before), as_object(target.after), as_object(theirs))
-        fresh = replace(step, path=_with_version(step.path, target.version, version), body=both)
+        params = {**step.parsed.params, "version": str(version)}
+        fresh = replace(step, path=f"{target.place}/update{query(**params)}", body=both)
         renewed = replace(target, version=version, before=as_object(theirs), after=both)
         if as_object(target.before) == as_object(theirs):  # a rollout moves the version too
             return fresh, renewed
@@ -349,9 +349,3 @@ class _Sender:
             warnings += [str(w) for w in told] if isinstance(told, list) else [str(told)] if told else []
         outcome = Outcome(self._request, state, sentence, tuple(self._done), tuple(self._answers))
         return replace(outcome, warnings=tuple(warnings), **more)  # type: ignore[arg-type]
-
-
-def _with_version(path: str, old: int, new: int) -> str:
-    head, mark, tail = path.partition("?")
-    fields = [f"version={new}" if field == f"version={old}" else field for field in tail.split("&")]
-    return f"{head}{mark}{'&'.join(fields)}"

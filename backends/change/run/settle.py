@@ -12,7 +12,7 @@ from backends.api import Json
 from backends.change.request import Request
 from backends.change.service.changes import changes
 from backends.change.spec import as_object, nested
-from backends.change.steps import ApiCall, Lookup, SpecChange, WriteResult, filters, query, segment
+from backends.change.steps import ApiCall, Lookup, SpecChange, WriteResult, filters, inspect_path, query
 from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, BadAnswer, Disconnected, NotFound, TimedOut
 from backends.state.feed.clock import Clock
@@ -34,7 +34,7 @@ _GIVEN_UP = re.compile(
     r"|code = (?:Canceled|DeadlineExceeded|Aborted|Unavailable)\b"
 )
 #: Here the engine answers of itself, and has put everything back where it answers with an error.
-_OWN = ("/swarm/init", "/swarm/join", "/swarm/leave", "/swarm/unlock")
+_OWN = ("init", "join", "leave", "unlock")
 #: HTTP statuses of a proxy that passed the request on and got no answer.
 _PROXIES = (502, 504)
 
@@ -45,7 +45,7 @@ def open_end(step: ApiCall, error: BackendError) -> str:
         return str(error)
     if isinstance(error, ApiError) and error.status in _PROXIES:
         return "The proxy in front of the engine got no answer from it."
-    if step.path.partition("?")[0] in _OWN:
+    if step.parsed.collection == "swarm" and step.parsed.action in _OWN:
         return ""
     if _LEADERLESS.search(error.original):
         return "The managers lost their leader before they agreed on it."
@@ -89,7 +89,7 @@ async def made(step: ApiCall, engine: Lookup) -> Json:
     if step.path not in ("/services/create", "/secrets/create", "/configs/create") or not isinstance(name, str):
         return None
     try:
-        found = await engine.call("GET", f"{step.path.removesuffix('create')}{segment(name)}")
+        found = await engine.call("GET", inspect_path(step.parsed.collection, name))
     except BackendError:
         return None
     return {"ID": str(as_object(found).get("ID", ""))}
@@ -97,16 +97,14 @@ async def made(step: ApiCall, engine: Lookup) -> Json:
 
 async def _look(step: ApiCall, target: SpecChange | None, engine: Lookup) -> WriteResult:
     """Looks for what a write creates, replaces or removes."""
-    path = step.path.partition("?")[0]
-    collection = path.split("/")[1]
-    inspect = "/json" if collection in ("containers", "images") else ""
-    if step.method == "DELETE":
-        return WriteResult.DONE if await _there(path + inspect, engine) is None else WriteResult.NOT_YET
+    collection, action = step.parsed.collection, step.parsed.action
+    if action == "remove":
+        return WriteResult.DONE if await _there(collection, step.parsed.name, engine) is None else WriteResult.NOT_YET
     if target is not None:
         return await _replaced(target, engine)
     body = as_object(step.body)
     name = str(body.get("Name", ""))
-    if not path.endswith("/create") or not name:
+    if action != "create" or not name:
         return WriteResult.UNSURE
     if collection == "services":
         return await _service(name, body, engine)
@@ -114,19 +112,19 @@ async def _look(step: ApiCall, target: SpecChange | None, engine: Lookup) -> Wri
         listed = await engine.call("GET", f"/{collection}{query(filters=filters(name=[name]))}")
         there = any(nested(entry, "Spec", "Name") == name for entry in (listed if isinstance(listed, list) else ()))
     else:
-        there = await _there(f"/{collection}/{segment(name)}{inspect}", engine) is not None
+        there = await _there(collection, name, engine) is not None
     return WriteResult.DONE if there else WriteResult.NOT_YET
 
 
-async def _there(path: str, engine: Lookup) -> Any:
+async def _there(collection: str, name: str, engine: Lookup) -> Any:
     try:
-        return await engine.call("GET", path)
+        return await engine.call("GET", inspect_path(collection, name))
     except NotFound:
         return None
 
 
 async def _service(name: str, body: dict[str, Any], engine: Lookup) -> WriteResult:
-    found = await _there(f"/services/{segment(name)}{query(insertDefaults='false')}", engine)
+    found = await _there("services", name, engine)
     if found is None:
         return WriteResult.NOT_YET
     # The engine adds fields of its own; what was sent must be there.
