@@ -98,6 +98,8 @@ class Story:
     """The changes in words."""
     services: tuple[ServiceFate, ...] = ()
     """What happens to each service of a stack."""
+    footnotes: tuple[str, ...] = ()
+    """Those of its warnings that are shown last, since they would push the changes off the screen."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

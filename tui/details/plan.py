@@ -30,13 +30,11 @@ ROOMY = 90
 
 def plan_rows(plan: Plan, cells: int) -> list[Line]:
     """All of it but what is typed and pressed."""
-    # The docker CLI has a long warning for each service of a stack, which would push the changes off the screen.
-    late = [text for text in plan.warned if plan.services and "could not be accessed on a registry" in text]
     return [
         BLANK,
         *_sentences(plan, cells),
         *_wrong(plan, cells),
-        *_known([text for text in plan.warned if text not in late], cells),
+        *_known([text for text in plan.warned if text not in plan.footnotes], cells),
         *_notes(plan, cells),
         *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
         *_volumes(lost_volumes(plan.effects), cells),
@@ -44,7 +42,7 @@ def plan_rows(plan: Plan, cells: int) -> list[Line]:
         *_services(plan.services, cells),
         *(_moves(plan.drain, cells) if plan.drain is not None else ()),
         *_ways(plan, cells),
-        *_known(late, cells),
+        *_known(plan.footnotes, cells),
         BLANK,
         *(row for word, text in plan.facts for row in _fact(word, text, cells)),
         *_fact("equals", plan.shown, cells),

@@ -37,8 +37,10 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     facts = [("creates", listing(made, 8))] if made else []
     facts += [("labels", listing(updated, 8))] if updated else []
     counts = {fate: [one for one in fates if one.fate is fate] for fate in Fate}
+    # The docker CLI prints this for each service, and gives us nothing but the text.
+    notes = tuple(dict.fromkeys(text for text in compiled.warnings if "could not be accessed on a registry" in text))
     if not compiled.writes:
-        return Story(title, (f"{request.name} is as the file says; nothing changes.",), services=fates)
+        return Story(title, (f"{request.name} is as the file says; nothing changes.",), services=fates, footnotes=notes)
     told = ", ".join(f"{len(found)} {fate}" for fate, found in counts.items() if found)
     stops = sum(one.stops for one in fates)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
@@ -51,6 +53,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         know=tuple(know if lost else ()),
         facts=tuple(facts),
         services=fates,
+        footnotes=notes,
     )
 
 
