@@ -1,4 +1,4 @@
-"""The docker command that creates a service or container like an existing one, read from its engine."""
+"""The docker command that creates a service, container, network or volume like an existing one."""
 
 from __future__ import annotations
 
@@ -6,11 +6,13 @@ from dataclasses import dataclass
 
 from backends.api import Cluster, Engine
 from backends.change.container import again
+from backends.change.network.again import network_again
 from backends.change.request import Request
 from backends.change.service import edit
 from backends.change.service.changes import words
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import query, segment
+from backends.change.volume.verbs import volume_again
 from backends.errors import ApiError, NotFound
 from backends.model import Key, Kind
 
@@ -28,7 +30,15 @@ class Equivalent:
 
 
 async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> Equivalent:
-    """Reads a service or container; with ``addresses`` a container keeps its fixed ones. Raises ``BackendError``."""
+    """Reads a service or container from its engine; with ``addresses`` a container keeps its fixed ones. Of networks
+    and volumes the snapshot knows enough. Raises ``BackendError``."""
+    if key.kind in (Kind.NETWORK, Kind.VOLUME):
+        network, volume = cluster.snapshot.networks.get(key.id), cluster.snapshot.volumes.get(key.id)
+        if network is not None:
+            return Equivalent(network_again(network), ())
+        if volume is not None:
+            return Equivalent(volume_again(volume), ())
+        raise NotFound(f"The {key.kind} is gone.", status=404)
     if key.kind is Kind.SERVICE:
         service = await cluster.engine.call("GET", f"/services/{segment(key.id)}{query(insertDefaults='false')}")
         spec, networks = as_object(nested(service, "Spec")), edit.network_names(cluster.snapshot)

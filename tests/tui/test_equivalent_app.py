@@ -1,9 +1,11 @@
-"""The equivalent command of services and containers, on the simulated engine."""
+"""The equivalent command of services, containers, networks and volumes, on the simulated engine."""
 
 from __future__ import annotations
 
 import re
 import shlex
+
+import pytest
 
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
@@ -50,3 +52,19 @@ async def test_a_container_is_described_without_its_secrets() -> None:
         assert "hunter2" not in screen_text(s.app)
         await s.pilot.press("ctrl+y")
         await s.until(lambda: s.app.clipboard.count("hunter2") == 3, "the copy")
+
+
+@pytest.mark.parametrize(("noun", "driver"), [("volume", "local"), ("network", "bridge")])
+async def test_volumes_and_networks_have_their_labels_and_hide_their_secrets(noun: str, driver: str) -> None:
+    async with stage(f"{noun}s") as s:
+        await s.line(f"docker {noun} create --label team=shop --label api_token=hunter2 vault")
+        await s.until(lambda: s.outcomes == ["done"], f"the {noun}")
+        await s.pilot.press("slash", *"vault", "enter")
+        await s.see(f"docker {noun} create …")
+        await s.pilot.press("tab", "c")
+        await s.until(lambda: s.app.clipboard.endswith(" vault"), "the copy")
+        assert s.app.clipboard.startswith(f"docker {noun} create --driver {driver} ")
+        assert "--label team=shop" in s.app.clipboard
+        assert "--label api_token=***" in s.app.clipboard
+        await s.pilot.press("ctrl+y")
+        await s.until(lambda: "--label api_token=hunter2" in s.app.clipboard, "the copy with secrets")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 
 from backends import quoting
 from backends.redaction import redacted_text, redacted_words
@@ -55,21 +55,6 @@ def _pieces(command: str) -> list[str]:
         else:
             out.append(word)
     return out
-
-
-def pairs(flag: str, values: Mapping[str, str]) -> list[str]:
-    """A flag for each pair: ``--label a=b``; an empty value is the bare key."""
-    return each(flag, [f"{key}={value}" if value else key for key, value in sorted(values.items())])
-
-
-def each(flag: str, values: Iterable[str]) -> list[str]:
-    """A flag for each value."""
-    return [word for value in values for word in (flag, value)]
-
-
-def given(flag: str, value: str) -> list[str]:
-    """A flag where it has a value, else nothing."""
-    return [flag, value] if value else []
 
 
 def check_line(test: Sequence[str]) -> str:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from backends import quoting
 from backends.model import Config, Image, Key, Secret, Snapshot, Volume
 from backends.quoting import command_line
-from backends.redaction import redacted_words
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.container import container_name, container_state_line
@@ -82,12 +80,6 @@ def _common(key: Key, moment: Moment, cells: int, *more: tuple[str, str]) -> tup
     return tuple(rows[:6])
 
 
-def volume_words(volume: Volume) -> list[str]:
-    """Arguments of the docker command that creates the same volume, secrets included."""
-    options = [word for name, value in sorted(volume.options.items()) for word in ("--opt", f"{name}={value}")]
-    return ["docker", "volume", "create", "--driver", volume.driver, *options, volume.name]
-
-
 def volume_detail(volume: Volume, moment: Moment, cells: int, *, full: bool = False) -> Detail:
     """The description of a volume."""
     sheet = Sheet(moment, cells, full=full)
@@ -100,10 +92,9 @@ def volume_detail(volume: Volume, moment: Moment, cells: int, *, full: bool = Fa
     _users(sheet, volume.key)
     _pairs(sheet, "Options", volume.options)
     _pairs(sheet, "Labels", volume.labels)
-    command = quoting.join(redacted_words(volume_words(volume)))
-    sheet.command(command)
+    command = sheet.creation_command(volume.key, "docker volume create")
     compact = _common(volume.key, moment, cells, ("driver", volume.driver), ("mountpoint", volume.mountpoint))
-    return Detail(volume.name, sheet.lines, compact, command)
+    return Detail(volume.name, sheet.lines, compact, command, volume.key)
 
 
 def image_detail(image: Image, moment: Moment, cells: int, *, full: bool = False) -> Detail:

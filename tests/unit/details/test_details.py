@@ -9,6 +9,8 @@ from types import MappingProxyType
 import msgspec
 import pytest
 
+from backends.change.line import render
+from backends.change.network.again import network_again
 from backends.model import (
     Event,
     EventSource,
@@ -26,7 +28,7 @@ from tui.details.events import event_key, event_line, newest
 from tui.details.info import info
 from tui.details.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
 from tui.details.network.model import model_lines
-from tui.details.network.network import network_command
+from tui.details.network.network import network_detail
 from tui.details.sheet import shortened
 from tui.details.storage import content_rows
 from tui.details.task import meaning
@@ -187,12 +189,14 @@ def test_a_stack_tells_what_else_is_of_it() -> None:
 
 
 def test_the_equal_command_of_a_network() -> None:
-    assert network_command(world().networks["net-vlan120"]) == (
+    assert render(network_again(world().networks["net-vlan120"])) == (
         "docker network create --driver macvlan --scope swarm --subnet 10.20.120.0/26 --gateway 10.20.120.1 "
         "--opt parent=eth0.120 vlan120"
     )
-    assert network_command(world().networks["net-bridge"]) == "docker network inspect bridge"
-    assert "--config-only" in network_command(Network(id="p", name="p", config_only=True))
+    assert (
+        network_detail(world().networks["net-bridge"], moment(world()), 80).command == "docker network inspect bridge"
+    )
+    assert "--config-only" in render(network_again(Network(id="p", name="p", config_only=True)))
 
 
 def test_the_container_of_a_service_is_made_by_the_swarm() -> None:

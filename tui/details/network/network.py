@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from backends import quoting
 from backends.model import Network, Snapshot
-from backends.redaction import redacted_words
+from backends.quoting import command_line
 from backends.state.addresses import AddressUse
 from backends.state.health import network_health
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.details.command import given, pairs
 from tui.details.network.driver_facts import driver_fact
 from tui.details.network.endpoint import EndpointRow, endpoint_state_line, endpoints_of
 from tui.details.sheet import Sheet, host, one_row, shortened, spaced
@@ -94,9 +92,11 @@ def network_detail(network: Network, moment: Moment, cells: int, *, full: bool =
     if full:
         sheet.pairs("labels", network.labels)
         sheet.pairs("options", network.options)
-    command = network_command(network)
-    sheet.command(command)
-    return Detail(network.name, sheet.lines, _compact(network, moment, cells), command)
+    if network.name in BUILT_IN and not network.is_swarm:
+        sheet.command(command := command_line("docker network inspect", network.name))
+        return Detail(network.name, sheet.lines, _compact(network, moment, cells), command)
+    command = sheet.creation_command(network.key, "docker network create")
+    return Detail(network.name, sheet.lines, _compact(network, moment, cells), command, network.key)
 
 
 def _scope(network: Network, snapshot: Snapshot) -> str:
@@ -231,35 +231,3 @@ def _compact(network: Network, moment: Moment, cells: int) -> tuple[Line, ...]:
 
 #: Predefined networks of every engine.
 BUILT_IN = frozenset({"bridge", "host", "none", "docker_gwbridge"})
-
-
-def network_command(network: Network) -> str:
-    """Quoted ``network_words``, without secrets."""
-    return quoting.join(redacted_words(network_words(network)))
-
-
-def network_words(network: Network) -> list[str]:
-    """Arguments of the docker command that creates the same network, or that inspects a predefined one."""
-    if network.name in BUILT_IN and not network.is_swarm:
-        return ["docker", "network", "inspect", network.name]
-    words = ["docker", "network", "create"]
-    words += ["--config-only"] if network.config_only else given("--driver", network.driver)
-    words += ["--scope", "swarm"] if network.is_swarm and network.driver != "overlay" else []
-    words += given("--config-from", network.config_from)
-    switches = {
-        "--attachable": network.attachable,
-        "--internal": network.internal,
-        "--ingress": network.ingress,
-        "--ipv6": network.ipv6,
-    }
-    words += [flag for flag, on in switches.items() if on]
-    words += given("--ipam-driver", network.ipam.driver if network.ipam.driver != "default" else "")
-    words += pairs("--ipam-opt", network.ipam.options)
-    for config in network.ipam.configs:
-        words += given("--subnet", config.subnet) + given("--ip-range", config.ip_range)
-        words += given("--gateway", config.gateway)
-        words += pairs("--aux-address", config.aux)
-    # The engine writes the VXLAN numbers into the options by itself; as a flag they would be refused.
-    words += pairs("--opt", {k: v for k, v in network.options.items() if not k.endswith(".vxlanid_list")})
-    words += pairs("--label", network.labels)
-    return [*words, network.name]

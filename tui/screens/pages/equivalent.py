@@ -7,7 +7,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from backends import quoting
 from backends.errors import BackendError
 from backends.model import Container, Key, Network, Service, Snapshot, Volume
 from backends.state.wording import listing
@@ -21,9 +20,13 @@ if TYPE_CHECKING:
 
 
 def _needs_reading(snapshot: Snapshot, key: Key) -> bool:
-    """Checks for a service, or a container that is not a task's."""
+    """Checks for an object that a command can create: not a predefined network, nor the container of a task."""
+    from tui.details.network.network import BUILT_IN
+
     target = get(snapshot, key)
-    return isinstance(target, Service) or (isinstance(target, Container) and not target.service_id)
+    if isinstance(target, Network):
+        return target.is_swarm or target.name not in BUILT_IN
+    return isinstance(target, Service | Volume) or (isinstance(target, Container) and not target.service_id)
 
 
 class CommandReader:
@@ -67,17 +70,10 @@ def copy_command(ui: ScreenUi, key: Key, *, secrets: bool) -> None:
 
 
 async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
-    from tui.details.network.network import network_words
-    from tui.details.storage import volume_words
-
-    target = get(ui.cluster.snapshot, key)
-    if isinstance(target, Network | Volume) and secrets:
-        command, note = quoting.join(network_words(target) if isinstance(target, Network) else volume_words(target)), ""
-    elif _needs_reading(ui.cluster.snapshot, key):
-        command, note = await _command(ui, key, secrets=secrets)
-    else:
-        ui.say("Only services, networks, volumes and standalone containers have such a command.", bad=True)
+    if not _needs_reading(ui.cluster.snapshot, key):
+        ui.say("Only services, volumes, standalone containers and user-defined networks have such a command.", bad=True)
         return
+    command, note = await _command(ui, key, secrets=secrets)
     ui.copy(command, f"the {'incomplete ' if note else ''}docker command{' with its secrets' if secrets else ''}")
 
 
