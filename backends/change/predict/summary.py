@@ -75,6 +75,9 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             yield f"{effect.name} runs on outside the swarm's control. docker service update --force restarts tasks."
         elif effect.action is Action.UNKNOWN and effect.kind != "volume":
             yield f"Unknown effect: {effect.note}."
+    if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
+        owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))
+        yield f"Unknown: {unchecked[0].note}. If there is data in {names} there, {owners} may start without it."
     if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
         nodes = listing(sorted({effect.node for effect in unknown}))
         yield f"Unknown: {nodes} cannot be read. If the image has a VOLUME without a mount, its data there is lost."
@@ -86,10 +89,12 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
     for certain in (True, False):
         if group := [effect for effect in effects if effect.action is Action.ABANDON and effect.certain is certain]:
             owners, names = (listing(sorted({getattr(e, part) for e in group})) for part in ("owner", "name"))
+            places = "; ".join(dict.fromkeys(effect.note for effect in group if effect.note))
             if certain:
                 nodes = listing(sorted({effect.node for effect in group}))
-                yield f"The data in {names} stays on {nodes}: {owners} moves without it."
+                yield f"The data in {names} stays on {nodes}: {owners} {'starts' if places else 'moves'} without it."
             else:
-                yield f"{owners} may start on another node, without the data in {names}."
+                advice = f" {places}: a placement constraint keeps a service with its data." if places else ""
+                yield f"{owners} may start on another node, without the data in {names}.{advice}"
     if stranded := [effect.name for effect in effects if effect.action is Action.EVICT]:
         yield f"No other node fits {listing(stranded)}: {'it stays' if len(stranded) == 1 else 'they stay'} pending."

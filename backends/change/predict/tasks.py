@@ -68,6 +68,12 @@ class _Slot:
         return self.active or (None if will_restart(self.service, completed=newest.state == "complete") else newest)
 
 
+def volumes_in_use(service: Service, snapshot: Snapshot) -> set[str]:
+    """The sources of a service's mounts, if one of its tasks has a node."""
+    placed = any(task.node_id and _is_active(task) for task in relations(snapshot).tasks_of(service.id))
+    return {mount.source for mount in service.mounts if placed}
+
+
 def _is_active(task: Task) -> bool:
     return task.desired_state not in ("shutdown", "remove") and not (task.desired_state == "complete" and task.is_over)
 
@@ -89,6 +95,11 @@ def _slots(service: Service, snapshot: Snapshot) -> list[_Slot]:
 def _matches(service: Service, node: Node | None) -> bool:
     constraints = filter(None, map(parse_constraint, service.constraints))
     return node is not None and all(satisfies(node, constraint) for constraint in constraints)
+
+
+def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
+    """The nodes that take tasks and meet a service's constraints, whether or not they have room."""
+    return [node for node in snapshot.nodes.values() if node.takes_tasks and _matches(service, node)]
 
 
 def _effect(action: Action, task: Task, service: Service, snapshot: Snapshot, *, delayed: bool) -> PredictedEffect:
@@ -156,9 +167,8 @@ def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     if service.mode not in _GLOBAL:
         yield from _started(service, service.replicas or 0)
         return
-    for node in snapshot.nodes.values():
-        if node.takes_tasks and _matches(service, node):
-            yield from _started(service, node=node.name)
+    for node in eligible_nodes(service, snapshot):
+        yield from _started(service, node=node.name)
 
 
 def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:

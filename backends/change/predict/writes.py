@@ -10,6 +10,7 @@ from backends.change.image.removal import ImageStore, can_be_pulled
 from backends.change.names import find, find_image, find_network, find_node, find_service
 from backends.change.predict import containers, swarm, tasks, volumes
 from backends.change.predict.effects import Action, PredictedEffect, changed_fields
+from backends.change.predict.existing_data import ExistingData
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import subject
 from backends.change.service.defaults import normalized
@@ -64,6 +65,7 @@ class _Predictor:
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
         """Services as the writes so far leave them."""
+        self._existing_data = ExistingData(inspector)
         self._promoted: list[Node] = []
         self._images: ImageStore | None = None
         self._new_containers: dict[str, str] = {}
@@ -95,7 +97,17 @@ class _Predictor:
         owners = dict.fromkeys(e.owner for e in effects if e.kind == "task" and e.action in _NEW_TASK)
         for owner in filter(self._services.__contains__, owners):
             effects += await volumes.of_new_tasks(self._services[owner], self._inspector)
+            if collection == "services":
+                effects = await self._with_existing_data(self._services[owner], effects)
         return effects
+
+    async def _with_existing_data(self, service: Service, effects: list[PredictedEffect]) -> list[PredictedEffect]:
+        """Adds what the nodes tell about the volumes that a service begins to use, in place of what was assumed."""
+        old = self._snapshot.services.get(service.id)
+        in_use = tasks.volumes_in_use(old, self._snapshot) if old is not None else ()
+        missed = await self._existing_data.missed(service, in_use, self._snapshot)
+        known = {(effect.action, effect.kind, effect.name) for effect in missed}
+        return [*(effect for effect in effects if (effect.action, effect.kind, effect.name) not in known), *missed]
 
     async def _service(self, act: str, name: str, params: Mapping[str, str], body: Spec) -> list[PredictedEffect]:
         snapshot = self._snapshot

@@ -141,6 +141,80 @@ def test_a_start_from_zero_may_miss_its_data() -> None:
     assert danger_of(effects) is Danger.STOPS
 
 
+class Node(Manager):
+    """An engine with volumes; as the manager it also lists tasks, given as (node, state)."""
+
+    def __init__(self, volumes, tasks=()):
+        super().__init__(None)
+        self.listed, self.tasks = volumes, tasks
+
+    async def call(self, method, path, **_):
+        if path == "/volumes":
+            return {"Volumes": self.listed}
+        if not path.startswith("/tasks"):
+            return await super().call(method, path)
+        spec, started = {"ContainerSpec": {"Mounts": [DBDATA]}}, {"ContainerStatus": {"ContainerID": "c"}}
+        return [
+            {"NodeID": node, "DesiredState": state, "Status": {"State": state, **started}, "Spec": spec}
+            for node, state in self.tasks
+        ]
+
+
+DBDATA = {"Type": "volume", "Source": "dbdata", "Target": "/data"}
+MAY_MISS = "new may start on another node, without the data in dbdata. dbdata is "
+MISSES = "The data in dbdata stays on w1: new starts without it."
+
+
+def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=None, path="/services/create"):
+    """The effects of writing a service that mounts ``dbdata``, a volume that the nodes ``holders`` have."""
+    volume = {"Name": "dbdata", "Driver": "local", "Options": options}
+
+    async def engine_of(node_id):
+        if node_id in unreadable.split():
+            raise Unreachable("no key")
+        return Node([volume] if node_id in holders.split() else None, tasks)
+
+    async def predict():
+        template = {"ContainerSpec": {"Image": "a", "Mounts": [DBDATA]}}
+        template["Placement"] = {"Constraints": [f"node.hostname=={on}"] if on else []}
+        spec = {"Name": "new", "TaskTemplate": template, "Mode": mode or {"Replicated": {"Replicas": 1}}}
+        compiled = Compiled(request_of("service create a"), (ApiCall("POST", path, body=spec),))
+        return (await predicted(compiled, Inspector(world(), await engine_of("mgr"), engine_of))).effects
+
+    return asyncio.run(predict())
+
+
+@pytest.mark.parametrize(
+    ("holders", "given", "warning", "danger"),
+    [
+        ("", {}, "", Danger.NONE),
+        ("mgr w1 w2", {}, "", Danger.NONE),
+        ("w1", {"on": "w1"}, "", Danger.NONE),
+        ("w1", {"options": {"type": "nfs"}}, "", Danger.NONE),
+        ("w1", {"mode": {"Global": {}}}, "", Danger.NONE),
+        ("w1", {"mode": {"Replicated": {"Replicas": 0}}}, "", Danger.NONE),
+        ("w1", {}, f"{MAY_MISS}on w1:", Danger.STOPS),
+        ("w1", {"mode": {"ReplicatedJob": {"TotalCompletions": 1}}}, f"{MAY_MISS}on w1:", Danger.STOPS),
+        ("mgr w1 w2", {"tasks": [("w1", "running"), ("w2", "shutdown")]}, f"{MAY_MISS}in use on w1:", Danger.STOPS),
+        ("", {"tasks": [("w1", "shutdown")], "unreadable": "w1"}, f"{MAY_MISS}on w1:", Danger.STOPS),
+        ("w1", {"on": "w2"}, MISSES, Danger.LOSES),
+        ("w1", {"on": "w2", "mode": {"Global": {}}}, MISSES, Danger.LOSES),
+        ("w1", {"on": "w2", "unreadable": "w2"}, f"{MAY_MISS}on w1:", Danger.STOPS),
+        ("", {"unreadable": "w1 w2"}, "Unknown: w1 and w2 cannot be read. If there is data in dbdata", Danger.NONE),
+        ("", {"unreadable": "w1", "on": "w1"}, "", Danger.NONE),
+    ],
+)
+def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, warning, danger) -> None:
+    effects = _with_dbdata(holders, **given)
+    assert [text[: len(warning)] for text in warnings(effects)] == ([warning] if warning else [])
+    assert danger_of(effects) is danger
+
+
+def test_a_mount_that_an_update_adds_may_miss_its_data() -> None:
+    effects = _with_dbdata("w1", on="mgr", path="/services/s-web/update?version=1")
+    assert MISSES in warnings(effects)
+
+
 def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
     snapshot = world()
     web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
