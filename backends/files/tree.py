@@ -37,7 +37,7 @@ class Progress:
     left_out: list[str] = field(default_factory=list)
     """What a copy lacks, each with the reason."""
     warning: str = ""
-    """What went wrong although the copy is complete."""
+    """What to know although the copy is complete: a changed owner or mode, a staging folder that is left."""
     complete: bool = False
     """True once it is in place on this machine: a cancel comes too late then."""
 

@@ -25,7 +25,8 @@ from typing import IO, BinaryIO, TypeVar, cast
 from backends.api import PathStat
 from backends.errors import ApiError, BackendError, NotFound
 from backends.files.access import ContainerFiles
-from backends.files.folder import entries_in
+from backends.files.folder import Entry, entries_in, entry_of
+from backends.files.permissions import describe_changes
 from backends.files.tree import (
     FILE,
     FOLDER,
@@ -56,11 +57,13 @@ class Overwrite:
     paths: tuple[str, ...]
     risk: str = ""
     """Why some cannot be staged, and what follows from that; empty where all can."""
+    permissions: str = ""
+    """Which of them get another owner or mode; empty where none does."""
 
     def sentences(self, container: str) -> tuple[str, ...]:
         """Says what is lost, for a question."""
         loss = f"This overwrites {listing(self.paths)} in {container}; the old contents are not kept."
-        return (loss, self.risk) if self.risk else (loss,)
+        return tuple(filter(None, (loss, self.permissions, self.risk)))
 
 
 class Declined(BackendError):
@@ -116,7 +119,8 @@ class _Upload:
         self._stage_name = f".{posixpath.basename(path)[:50]}.{secrets.token_hex(6)}{PART}"
         self._paths: list[str] = []
         """What is staged, in the order of the items."""
-        self._replaced: list[str] = []
+        self._replaced: dict[str, Entry | None] = {}
+        """The old files; ``None`` where owner and mode could not be read."""
         self._mounted: list[str] = []
         self._stages: set[str] = set()
         self._state = ""
@@ -141,7 +145,8 @@ class _Upload:
                 "written in place. Programs may read it half written; after a failure the old contents are "
                 "written back, if that is possible."
             )
-            await self._confirm(Overwrite((*self._mounted, *self._replaced), risk if risky else ""))
+            paths = (*self._mounted, *self._replaced)
+            await self._confirm(Overwrite(paths, risk if risky else "", self._permissions(done=False)))
         try:
             if in_place:
                 await self._spool_sources()
@@ -159,7 +164,19 @@ class _Upload:
             state = self._state or ("" if isinstance(error, _Damaged) else "Nothing was copied.")
             cause.args = (" ".join(filter(None, (str(cause), state, left))),)
             raise cause from cause.__cause__
-        self._progress.warning = await self._clean_up()
+        self._progress.warning = f"{self._permissions(done=True)} {await self._clean_up()}".strip()
+
+    def _permissions(self, *, done: bool) -> str:
+        return describe_changes([(path, old, self._items[path].header) for path, old in self._replaced.items()], done)
+
+    async def _read_entry(self, path: str) -> Entry | None:
+        """Reads the tar header of a file: the engine's stat has no owner."""
+        try:
+            return await self._files.read(
+                path, lambda stream: read_member(stream, path, lambda member, _: entry_of(member, member.name))
+            )
+        except (BackendError, tarfile.TarError):
+            return None
 
     def _place(self, name: str) -> str:
         return posixpath.join(self._path, name) if name else self._path
@@ -168,22 +185,24 @@ class _Upload:
         """Sorts the items by what is in their place now. Raises ``Conflict`` for what must not be replaced."""
         files = self._files
         sizes = Counter(posixpath.dirname(path) for path in self._items)
-        # The folders that exist, each with the kinds of its entries where it was listed.
-        folders: dict[str, dict[str, str] | None] = {posixpath.dirname(self._path): None}
+        # The folders that exist, each with its entries where it was listed.
+        folders: dict[str, dict[str, Entry] | None] = {posixpath.dirname(self._path): None}
         for path, item in self._items.items():
             folder, name = posixpath.split(path)
             if files.is_hidden(path):
                 raise files.hidden_error(path, writing=True)
+            entry = None
             if folder not in folders:
                 old = ""
             elif (listed := folders[folder]) is not None:
-                old = listed.get(name, "")
+                entry = listed.get(name)
+                old = kind_of(entry.mode) if entry is not None else ""
             else:
                 old = kind_at(await files.stat(path))
             if self._merge and old == item.kind == FOLDER:
                 content = await entries_in(files, path) if sizes[path] > _MANY else None
                 complete = content is not None and not content.partial
-                folders[path] = {e.name: kind_of(e.mode) for e in content.entries} if content and complete else None
+                folders[path] = {e.name: e for e in content.entries} if content and complete else None
                 continue
             if old == item.kind == LINK:
                 wanted = await files.resolve(posixpath.join(folder, item.header.linkname))
@@ -197,7 +216,7 @@ class _Upload:
                 continue
             self._paths.append(path)
             if old:
-                self._replaced.append(path)
+                self._replaced[path] = entry or await self._read_entry(path)
 
     # Staging
 
@@ -323,9 +342,9 @@ class _Upload:
             risk = (
                 "This file system has no hard links, so they are written in place: a failure or cancel destroys them."
             )
-            await self._confirm(Overwrite(tuple(self._replaced), risk))
+            await self._confirm(Overwrite(tuple(self._replaced), risk, self._permissions(done=False)))
             await self._spool_sources()
-        lost = f"The old contents of {listing(self._replaced)} may be lost. " if self._replaced else ""
+        lost = f"The old contents of {listing([*self._replaced])} may be lost. " if self._replaced else ""
         self._state = f"{self._state} {lost}{self._path} may be incomplete.".strip()
         await self._send(self._with_data(lambda path: path))
 

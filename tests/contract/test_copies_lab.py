@@ -19,6 +19,7 @@ from backends.files.copying import copy_in
 from backends.files.editing import read_content, read_for_editing, write_content
 from backends.files.folder import list_folder
 from backends.files.tree import Progress
+from backends.files.writing import Overwrite
 from backends.model import Container, Kind
 from tests.contract.conftest import connectable
 from tests.lab.images import BOX, DISTROLESS
@@ -173,6 +174,30 @@ async def test_the_old_file_survives_a_full_disk_and_nothing_is_left(bench: Benc
     await asyncio.gather(*(bench.cp(str(tmp_path / letter), target) for letter in "ab"))
     assert bench.sh(state) in [f"db\n{letter * 300_000}" for letter in "ab"]
     bench.sh(f"rm -r /data/{name}")
+
+
+@pytest.mark.parametrize("name", ["box", "stopped"])
+async def test_a_changed_owner_or_mode_is_reported(
+    bench: Bench, tmp_path: Path, name: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    # GIVEN a folder that is large enough to be listed, in which one file differs from its source in owner and mode
+    shell(f"cd {tmp_path}; touch $(seq 12); chmod 644 *")
+    bench.sh("mkdir /data/modes; cd /data/modes; touch $(seq 12); chmod 644 *; chown 7:8 1; chmod 600 1")
+    questions: list[str] = []
+
+    async def confirm(overwrite: Overwrite) -> None:
+        questions.extend(overwrite.sentences(name)[1:])
+
+    progress = Progress()
+    await copy_in(bench.cluster, bench.container(name), f"{tmp_path}/.", "/data/modes", progress, confirm)
+    assert questions == ["/data/modes/1 will have owner 0:0 (was 7:8) and mode 0644 (was 0600)."]
+    assert progress.warning == questions[0].replace("will have", "now has")
+    assert bench.sh("stat -c '%u:%g %a' /data/modes/1; chmod 4755 /data/modes/2") == "0:0 644\n"
+    # AND a single file is reported the first time, and not once nothing changes
+    for expected in (["dnet-tui: /data/modes/2 now has mode 0644 (was 4755)."], []):
+        await bench.cp(str(tmp_path / "2"), f"copy-{name}:/data/modes/2")
+        assert capsys.readouterr().err.splitlines()[:-1] == expected
+    bench.sh("rm -r /data/modes")
 
 
 async def test_a_hardened_container_takes_folders_edits_and_owners(bench: Bench, tmp_path: Path) -> None:

@@ -1,0 +1,39 @@
+"""Describes how a copy changes the owner and mode of the files that it replaces. Pure."""
+
+from __future__ import annotations
+
+import stat
+import tarfile
+from collections.abc import Iterable
+
+from backends.files.folder import Entry
+from backends.state.wording import listing, plural
+
+#: Different changes that are spelled out; the files of further ones are counted.
+_MAX_GROUPS = 3
+
+
+def describe_changes(files: Iterable[tuple[str, Entry | None, tarfile.TarInfo]], done: bool) -> str:
+    """Takes (path, old file, new header); files with the same change share a sentence. Empty where nothing changes."""
+    groups: dict[str, list[str]] = {}
+    for path, old, new in files:
+        if change := _change(old, new):
+            groups.setdefault(change, []).append(path)
+    sentences = [
+        f"{listing(paths, 3)} {_verb(len(paths), done)} {change}." for change, paths in [*groups.items()][:_MAX_GROUPS]
+    ]
+    if rest := sum(map(len, [*groups.values()][_MAX_GROUPS:])):
+        sentences.append(f"{plural(rest, 'more file')} {_verb(rest, done)} another owner or mode.")
+    return " ".join(sentences)
+
+
+def _verb(count: int, done: bool) -> str:
+    return "will have" if not done else "now has" if count == 1 else "now have"
+
+
+def _change(old: Entry | None, new: tarfile.TarInfo) -> str:
+    owner, mode = f"{new.uid}:{new.gid}", f"{stat.S_IMODE(new.mode):04o}"
+    if old is None:
+        return f"owner {owner} and mode {mode} (the old ones could not be read)"
+    values = (("owner", owner, f"{old.uid}:{old.gid}"), ("mode", mode, f"{stat.S_IMODE(old.mode):04o}"))
+    return " and ".join(f"{what} {after} (was {before})" for what, after, before in values if after != before)
