@@ -50,7 +50,7 @@ async def test_a_number_says_what_follows_while_it_is_typed(size: tuple[int, int
         # WHEN fewer THEN what stops
         text = await pressed(pilot, "minus", "minus", "minus")
         assert "2 → 1" in text
-        assert "stops     1 of 1 mgr and 2 w1" in text
+        assert "stops     1 of the 2 tasks on mgr and w1" in text
         # AND enter hands over the docker command
         app.main.change = lambda line, **_: said.append(line)  # type: ignore[method-assign]
         await pressed(pilot, "enter")

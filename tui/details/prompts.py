@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from backends.model import Image, Mode, Service, Snapshot
 from backends.rollouts.rollout import policy
+from backends.state.judged import listed_tasks
 from backends.state.placement import Limit, room
 from backends.state.relations import relations
 from backends.state.wording import listing, plural, short_image
@@ -38,18 +39,23 @@ def scale_rows(service: Service, now: int, moment: Moment, cells: int) -> list[L
     """Rows below the number: room for more tasks, or the tasks that may stop."""
     was = service.replicas or 0
     if now < was:
-        return [cut_line(labelled("stops", _stopping(service, was - now, moment.snapshot)), cells)]
+        rows = wrap(_stopping(service, now, moment.snapshot), max(20, cells - LABEL), limit=_ROWS)
+        return [cut_line(labelled("" if number else "stops", row), cells) for number, row in enumerate(rows)]
     return _room_rows(service, now - was, moment.snapshot, cells)
 
 
-def _stopping(service: Service, count: int, snapshot: Snapshot) -> str:
+def _stopping(service: Service, wanted: int, snapshot: Snapshot) -> str:
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if t.desired_state == "running" and not t.is_over]
-    if not tasks:
-        return ""
-    names = [f"{t.slot} {snapshot.node_name(t.node_id)}" for t in sorted(tasks, key=lambda t: t.slot)]
-    if count >= len(tasks):
-        return f"all of {listing(names, most=5)}" if len(names) > 1 else names[0]
-    return f"{count} of {listing(names, most=5)}; the swarm chooses"
+    nodes = listing(sorted({snapshot.node_name(task.node_id) for task in tasks if task.node_id}))
+    where = f" on {nodes}" if all(task.node_id for task in tasks) else ""
+    count = len(tasks) - wanted
+    if listed_tasks(service, snapshot) is None:
+        return f"up to {plural((service.replicas or 0) - wanted, 'task')}"
+    if count <= 0:
+        return "no running task"
+    if not wanted:
+        return f"{'the only task' if count == 1 else f'all {count} tasks'}{where}"
+    return f"{count} of the {len(tasks)} tasks{where}; the swarm chooses which"
 
 
 def _room_rows(service: Service, more: int, snapshot: Snapshot, cells: int) -> list[Line]:

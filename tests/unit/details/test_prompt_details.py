@@ -57,8 +57,15 @@ def test_no_node_at_all() -> None:
 
 def test_fewer_tasks_stop_somewhere() -> None:
     # GIVEN two replicas WHEN one is too many THEN which may stop is told, and who chooses
-    assert rows(1) == "stops     1 of 1 mgr and 2 w1; the swarm chooses"
-    assert rows(0) == "stops     all of 1 mgr and 2 w1"
+    assert rows(1) == "stops     1 of the 2 tasks on mgr and w1; the swarm chooses which"
+    assert rows(0) == "stops     all 2 tasks on mgr and w1"
+    # AND replicas without a task go first
+    assert rows(2, replicas=5) == "stops     no running task"
+    assert rows(1, replicas=5).startswith("stops     1 of the 2 tasks")
+    # AND tasks that were not read yet are not taken for none
+    assert rows(0, snapshot=replace(world(), tasks={}, listed={})) == "stops     up to 2 tasks"
+    # AND a narrow prompt wraps the sentence
+    assert rows(1, cells=50).endswith("chooses which")
 
 
 @pytest.mark.parametrize(("was", "now", "said"), [(3, 5, "+2 tasks; nothing restarts"), (3, 2, "−1 task"), (3, 3, "")])
