@@ -35,6 +35,8 @@ class ExistingData:
             return []
         volumes = await self._list_volumes()
         snapshot = replace(snapshot, volumes={**snapshot.volumes, **{volume.id: volume for volume in volumes}})
+        # An update warns anyway where its tasks can change nodes.
+        in_doubt = service.id not in snapshot.services and self._unreadable and len(eligible | self._unreadable) > 1
         effects: list[PredictedEffect] = []
         for mount in _named(service, in_use, snapshot):
             name = mount.source
@@ -52,7 +54,7 @@ class ExistingData:
                 note = f"{name} is {'in use ' if running else ''}on {listing(nodes)}"
                 certain = not eligible & (holders | self._unreadable)
                 effects += [replace(effect, node=node, certain=certain, note=note) for node in nodes]
-            elif not current and not is_global and self._unreadable and len(eligible | self._unreadable) > 1:
+            elif not current and not is_global and in_doubt:
                 note = f"{listing(sorted(map(snapshot.node_name, self._unreadable)))} cannot be read"
                 effects.append(replace(effect, action=Action.CREATE, certain=False, note=note))
         return effects
