@@ -11,7 +11,7 @@ from typing import Any
 
 from backends import quoting
 from backends.api import Cluster, Json
-from backends.change.image.prune import needed, service_images
+from backends.change.clean_up import CleanUp, plan_clean_up
 from backends.change.spec import nested
 from backends.containerd_root import containerd_root
 from backends.errors import BackendError
@@ -19,6 +19,7 @@ from backends.model import RUNNING, Image, Key, Kind, Node, Snapshot, Volume
 from backends.network_survey import AT_ONCE, unasked
 from backends.state.relations import relations
 from backends.state.wording import listing
+from backends.wire import rfc3339
 
 #: Seconds for one node: its engine measures every volume.
 LIMIT = 120.0
@@ -62,6 +63,7 @@ class DiskUse:
     largest: tuple[Taken, ...] = ()
     disk: tuple[int, int] | None = None
     """(used, size) of the file system; ``None`` where it is not known."""
+    clean_up: CleanUp = field(default_factory=CleanUp)
 
     @property
     def key(self) -> Key:
@@ -79,13 +81,13 @@ class DiskUse:
         return sum(size for what, (_, size) in self.freed.items() if what != "volume")
 
 
-def disk_use(answer: Json, snapshot: Snapshot, node_id: str) -> DiskUse:
-    """Reads an answer to ``GET /system/df``. ``snapshot`` tells which services need what."""
+def disk_use(answer: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp) -> DiskUse:
+    """Reads an answer to ``GET /system/df``. ``snapshot`` tells which services mount a volume."""
     boxes = _items(answer, "Containers", "ContainerUsage")
     things = {
-        "cache": [*_cache(_items(answer, "BuildCache", "BuildCacheUsage"))],
-        "image": [*_images(_items(answer, "Images", "ImageUsage"), boxes, snapshot, node_id)],
-        "container": [*_containers(boxes)],
+        "cache": [*_cache(_items(answer, "BuildCache", "BuildCacheUsage"), clean_up)],
+        "image": [*_images(_items(answer, "Images", "ImageUsage"), boxes, clean_up)],
+        "container": [*_containers(boxes, clean_up)],
         "volume": [*_volumes(_items(answer, "Volumes", "VolumeUsage"), boxes, snapshot, node_id)],
     }
     sums = {kind: sum(one.size for one in found) for kind, found in things.items()}
@@ -93,7 +95,7 @@ def disk_use(answer: Json, snapshot: Snapshot, node_id: str) -> DiskUse:
     for kind, found in things.items():
         going = [one.frees for one in found if one.frees is not None]
         freed[kind] = len(going), sum(going)
-    cache = Taken("build cache", sums["cache"], "builds" if sums["cache"] > freed["cache"][1] else "")
+    cache = Taken("build cache", sums["cache"], "builds" if any(record.used_by for record in things["cache"]) else "")
     shown = [cache, *things["image"], *things["container"], *things["volume"]]
     return DiskUse(
         node_id,
@@ -104,6 +106,7 @@ def disk_use(answer: Json, snapshot: Snapshot, node_id: str) -> DiskUse:
         volumes=sums["volume"],
         cache=sums["cache"],
         freed=freed,
+        clean_up=clean_up,
         largest=tuple(sorted((one for one in shown if one.size), key=lambda one: -one.size)[:_LARGEST]),
     )
 
@@ -119,14 +122,13 @@ def _name(box: Mapping[str, Any]) -> str:
     return name.rpartition(".")[0] if nested(box, "Labels", "com.docker.swarm.task.id") else name
 
 
-def _images(items: _Items, boxes: _Items, snapshot: Snapshot, node_id: str) -> Iterator[Taken]:
+def _images(items: _Items, boxes: _Items, clean_up: CleanUp) -> Iterator[Taken]:
     used: dict[str, list[str]] = {}
     for box in boxes:
         used.setdefault(str(box.get("ImageID")), []).append(_name(box))
     images = {
         id: Image(
             image_id=id,
-            node_id=node_id,
             tags=tuple(item.get("RepoTags") or ()),
             digests=tuple(item.get("RepoDigests") or ()),
             size=int(item.get("Size") or 0),
@@ -135,18 +137,19 @@ def _images(items: _Items, boxes: _Items, snapshot: Snapshot, node_id: str) -> I
         if (id := str(item.get("Id", "")))
     }
     shared = {str(item.get("Id")): max(0, int(item.get("SharedSize") or 0)) for item in items}
-    specs = service_images(snapshot)
     for id, image in images.items():
-        held = id in used
-        stays = "" if held else needed(image, specs)
-        frees = None if held or stays else image.size - shared[id]
+        goes = id in clean_up.images
+        filtered = "docker's pruneFilters keep it" if clean_up.filters else ""
+        stays = "" if goes or id in used else clean_up.kept.get(id, filtered)
+        frees = image.size - shared[id] if goes else None
         yield Taken(f"image {image.name}", image.size, listing(used.get(id, ())), frees, stays)
 
 
-def _containers(items: _Items) -> Iterator[Taken]:
+def _containers(items: _Items, clean_up: CleanUp) -> Iterator[Taken]:
     for item in items:
         size, runs = int(item.get("SizeRw") or 0), item.get("State") in RUNNING
-        yield Taken(f"container {_name(item)}", size, "running" if runs else "", None if runs else size)
+        frees = size if item.get("Id") in clean_up.containers else None
+        yield Taken(f"container {_name(item)}", size, "running" if runs else "", frees)
 
 
 def _volumes(items: _Items, boxes: _Items, snapshot: Snapshot, node_id: str) -> Iterator[Taken]:
@@ -163,10 +166,21 @@ def _volumes(items: _Items, boxes: _Items, snapshot: Snapshot, node_id: str) -> 
         yield Taken(f"volume {volume.name}", size, listing(names), None if names else size)
 
 
-def _cache(items: _Items) -> Iterator[Taken]:
+def _cache(items: _Items, clean_up: CleanUp) -> Iterator[Taken]:
+    until, by_id = clean_up.cache_until, {item.get("ID"): item for item in items}
+    recent = [item for item in items if until is not None and (rfc3339.parse(item.get("LastUsedAt")) or 0) > until]
+    kept = {item.get("ID") for item in recent}
+    while recent:  # a record keeps those that it is built on
+        item = recent.pop()
+        # Some engines write the key with a space.
+        for id in (item.get("Parent"), *(item.get("Parents") or item.get(" Parents") or ())):
+            if id in by_id and id not in kept:
+                kept.add(id)
+                recent.append(by_id[id])
     for item in items:
         size = 0 if item.get("Shared") else int(item.get("Size") or 0)
-        yield Taken("build cache", size, frees=None if item.get("InUse") else size)
+        stays = item.get("InUse") or item.get("ID") in kept or clean_up.refusal
+        yield Taken("build cache", size, "builds" if item.get("InUse") else "", None if stays else size)
 
 
 async def ask_all(cluster: Cluster) -> tuple[DiskUse, ...]:
@@ -183,10 +197,11 @@ async def ask_all(cluster: Cluster) -> tuple[DiskUse, ...]:
             async with gate:
                 engine = await cluster.engine_at(node_id)
                 answer = await engine.call("GET", "/system/df?verbose=1", timeout=LIMIT)
+                clean_up = await plan_clean_up(cluster, node_id)
         except BackendError as error:
             return DiskUse(node_id, snapshot.node_name(node_id), str(error).rstrip("."))
         disk = await _disk(cluster, node_id)
-        return replace(disk_use(answer, cluster.snapshot, node_id), disk=disk)
+        return replace(disk_use(answer, cluster.snapshot, node_id, clean_up), disk=disk)
 
     nodes: Mapping[str, Node | None] = snapshot.nodes or {snapshot.node_id: None}
     return tuple(await asyncio.gather(*(one(id, node) for id, node in nodes.items())))

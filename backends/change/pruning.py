@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import math
 import os
 import re
@@ -17,11 +18,11 @@ from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Flag, FlagTable, Section
 from backends.change.cli.numbers import parse_duration
 from backends.change.cli.surroundings import Surroundings
-from backends.change.diagnostic import Diagnostic, error
+from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.request import Request
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
 from backends.change.verb import CheckContext
-from backends.model import Container, Image, Network, Snapshot, Volume
+from backends.model import Container, Image, Kind, Network, Snapshot, Volume
 from backends.state.wording import listing
 
 PRUNE = FlagTable(
@@ -44,6 +45,8 @@ class Prune(Request):
     flags = PRUNE
     accepted: ClassVar[tuple[str, ...]] = ("label", "label!", "until")
     """The filters that the engine takes."""
+    kind: ClassVar[Kind | None] = None
+    """What it removes; ``None`` for what has no labels."""
 
     @property
     def filters(self) -> Filters:
@@ -61,8 +64,12 @@ class Prune(Request):
                 raise refuse(f"invalid filter '{name}'", "filter", f"it takes {listing(self.accepted, 10)}")
         if len(given.get("until", ())) > 1:
             raise refuse("more than one until filter specified", "filter", "give one of them")
-        until = _until(given["until"][0], snapshot) if "until" in given else None
+        until = parse_until(given["until"][0], snapshot) if "until" in given else None
         return PruneFilter(given.get("label", ()), given.get("label!", ()), until)
+
+    def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
+        """The label keys without which an object stays under ``label!=LABEL``."""
+        return ()
 
 
 P = TypeVar("P", bound=Prune)
@@ -95,7 +102,7 @@ def _has_label(labels: Mapping[str, str], label: str) -> bool:
     return key in labels and (not equals or labels[key] == value)
 
 
-def _until(text: str, snapshot: Snapshot) -> float:
+def parse_until(text: str, snapshot: Snapshot) -> float:
     """Seconds since the epoch. A duration counts back on the engine's clock, and a date is in its time zone."""
     engine = snapshot.engine
     if _UNIX_TIME.fullmatch(text):
@@ -123,11 +130,31 @@ def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image |
 
 
 def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """The engine's refusal of a filter, while the line is typed."""
+    """The engine's refusal of a filter, while the line is typed; and filters that look like a mistake."""
     try:
         request.validate(snapshot)
     except BadCommand as refused:
         yield from (error(problem.sentence, problem.flag, problem.instead) for problem in refused.errors)
+        return
+    for label in request.filters.get("label!", ()):
+        yield from _keeps_nothing(request, label, snapshot)
+
+
+def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[Diagnostic]:
+    """The engine takes any label, so a mistyped one in ``label!=`` removes what it was meant to keep."""
+    labels = [
+        thing.labels
+        for thing in (getattr(snapshot, f"{request.kind}s").values() if request.kind is not None else ())
+        if thing.node_id in ("", snapshot.node_id) or (isinstance(thing, Network) and thing.is_swarm)
+    ]
+    if not labels or any(_has_label(own, label) for own in labels):
+        return
+    existing = {f"{key}={value}" if "=" in label else key for own in labels for key, value in own.items()}
+    similar = difflib.get_close_matches(label, sorted(text for text in existing if len(text) < 200), n=1)
+    keeps_others = any(key not in own for key in request.required_keys(label, snapshot) for own in labels)
+    effect = "" if keeps_others else f", so the filter label!={label} keeps nothing"
+    advice = f"did you mean {similar[0]}?" if similar else "check its spelling"
+    yield warning(f"No {request.kind} here has the label {label}{effect}.", "filter", advice)
 
 
 def with_default_filters(request: P, environ: Mapping[str, str]) -> P:

@@ -43,6 +43,8 @@ class Image(Value, frozen=True, kw_only=True):
     size: int = 0
     labels: dict[str, str] = {}
     created: float | None = None
+    platforms: tuple[str, ...] | None = None
+    """Platforms whose content is present, such as ``linux/arm/v7``; ``None`` unless a plan has read them."""
 
     @property
     def id(self) -> str:

@@ -8,6 +8,7 @@ import json
 import os
 import random
 import subprocess
+import tarfile
 import time
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
@@ -25,6 +26,7 @@ from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
 from backends.cluster import EngineCluster
+from backends.disk_usage import ask_all
 from tests.contract.conftest import connectable
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
@@ -246,3 +248,45 @@ async def test_a_name_that_changed_hands_after_the_plan_is_not_removed(bench: Be
         assert outcome.sentence.endswith("it was not removed.")
     assert MARK in bench.inventory("volume")
     assert f"{MARK}:1" in bench.inventory("image")
+
+
+async def test_df_counts_what_docker_prunes_with_its_configuration(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # GIVEN stopped containers, and a config.json that keeps one of them and all images
+    for labels in ({MARK: "goes"}, {MARK: "goes", "keep": ""}):
+        bench.api("POST", "/containers/create", {"Image": "lab/box:1", "Cmd": ["true"], "Labels": labels})
+    bench.image()
+    (bench.config / "config.json").write_text(json.dumps({"pruneFilters": [f"label={MARK}=goes", "label!=keep"]}))
+    monkeypatch.setenv("DOCKER_CONFIG", str(bench.config))
+    # WHEN the node is measured, and docker cleans it up THEN both agree
+    (use,) = [use for use in await ask_all(bench.changer.cluster) if not use.problem]
+    containers, images = bench.inventory("container"), bench.inventory("image")
+    for command in ("container prune -f", "image prune -af"):  # with flags: older CLIs skip label filters of the file
+        assert bench.docker(f"{command} --filter label={MARK}=goes --filter label!=keep")
+    assert use.freed["container"][0] == len(containers - bench.inventory("container")) == 1
+    assert use.freed["image"][0] == len(images - bench.inventory("image")) == 0
+
+
+@pytest.mark.parametrize("bench", ["containerd store"], indirect=True)
+async def test_rmi_of_a_platform_does_what_is_planned(bench: Bench, tmp_path: Path) -> None:
+    # GIVEN an image that shares no content with others: the engine would delete it from them too
+    with tarfile.open(tmp_path / "layer.tar", "w") as tar:
+        tar.addfile(tarfile.TarInfo(tmp_path.name))
+    name = f"{MARK}:platform"
+    assert bench.docker(f"import {tmp_path}/layer.tar {name}")
+    try:
+        own = "linux/" + bench.api("GET", f"/images/{name}/json")["Architecture"]
+        # WHEN one of two platforms is missing THEN nothing is sent
+        prepared = await bench.prepare(f"rmi -f --platform {own},linux/mips64le {name}")
+        assert prepared is not None
+        assert (await bench.changer.take(prepared)).sentence == f"{name} has no content for linux/mips64le."
+        # WHEN its only platform is removed THEN the name stays without content, as the plan says
+        prepared = await bench.prepare(f"rmi -f --platform {own} {name}")
+        assert prepared is not None
+        assert "it stays listed, but cannot be run" in prepared.plan.know[0]
+        assert (await bench.changer.take(prepared)).state is OutcomeState.DONE
+        (listed,) = bench.api("GET", "/images/json", filters=json.dumps({"reference": [name]}))
+        assert listed["Size"] == 0
+    finally:
+        bench.api("DELETE", f"/images/{name}", force="1")

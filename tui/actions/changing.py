@@ -23,6 +23,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, Ma
 if TYPE_CHECKING:
     from backends.change.cli.flag_error import FlagError
     from backends.change.diagnostic import Diagnostic
+    from backends.change.pruning import Prune
     from backends.change.request import Request
 
 _SERVICE = frozenset({Kind.SERVICE})
@@ -63,27 +64,52 @@ class LinePreview(Struct, frozen=True):
 
 #: Kinds that must have been listed before what a line does can be told, by its noun.
 _ABOUT: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
+_ENGINE_FIRST = "The engine is asked first what it does."
 
 
 def meaning(line: str, snapshot: Snapshot) -> LinePreview:
     """The plan of a line in one sentence, or what is wrong with it and where."""
+    from backends.change.cli.flag_error import BadCommand
     from backends.change.cli.places import place_of
     from backends.change.cli.surroundings import Surroundings
+    from backends.change.names import find_node
     from backends.change.plan import preview
+    from backends.change.pruning import Prune, with_default_filters
     from backends.change.request import Request
 
     version = snapshot.engine.api_version if snapshot.engine else ""
     request = request_of(line, version)
     if not isinstance(request, Request):
         return LinePreview(said(request[0]), True, request[0].start, request[0].end)
-    found = preview(request, snapshot, around=Surroundings(api_version=version))
+    around, foreseeable = Surroundings(api_version=version), True
+    if isinstance(request, Prune):
+        try:
+            request = with_default_filters(request, around.environ)
+        except BadCommand as refused:
+            return LinePreview(said(refused.errors[0]), True)
+        node = find_node(snapshot, request.node) if request.node else None
+        if request.node and (node is None or node.id != snapshot.node_id):
+            return LinePreview(_ENGINE_FIRST)
+        foreseeable = _can_foresee(request, snapshot)
+    found = preview(request, snapshot, around=around)
     if found.errors:
         wrong = found.errors[0]
         return LinePreview(said(wrong), True, *place_of(line, wrong.flag, wrong.sentence))
     about = _ABOUT.get(found.command.split()[1])
-    if not found.lines or (about is not None and about not in snapshot.listed):
-        return LinePreview("The engine is asked first what it does.")
+    if not found.lines or not foreseeable or (about is not None and about not in snapshot.listed):
+        return LinePreview(_ENGINE_FIRST)
     return LinePreview(found.sentence + " Is refused until its name is typed." * found.fatal)
+
+
+def _can_foresee(request: Prune, snapshot: Snapshot) -> bool:
+    """Whether the snapshot has all that keeps an object from a prune."""
+    from backends.change.image.prune import needs_engine
+    from backends.change.image.requests import ImagePrune
+
+    if request.kind is None:
+        return True
+    kinds = {request.kind, Kind.CONTAINER, *([Kind.SERVICE] if snapshot.is_manager else [])}
+    return kinds <= snapshot.listed.keys() and not (isinstance(request, ImagePrune) and needs_engine(request, snapshot))
 
 
 def said(error: FlagError | Diagnostic) -> str:

@@ -6,8 +6,7 @@ from collections.abc import Callable
 
 from backends import quoting
 from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
-from backends.state.relations import relations
-from tui.actions.changing import removal_lines
+from tui.actions.changing import removal_lines, said
 from tui.actions.containers import edits
 from tui.actions.objects import get
 from tui.actions.opening import GoTo
@@ -85,7 +84,7 @@ def _clean(context: ActionContext) -> None:
     try:
         keys = _unused(snapshot, [key for key in context.among if key.id.partition("/")[0] in nodes])
     except BadCommand as refused:
-        context.ui.say(f"{refused.errors[0].sentence}.", bad=True)
+        context.ui.say(said(refused.errors[0]), bad=True)
         return
     if keys:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
@@ -94,21 +93,12 @@ def _clean(context: ActionContext) -> None:
 
 
 def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
-    """Those images and volumes that a prune with ``--all`` selects. Raises ``BadCommand`` where docker's
-    ``config.json`` has a wrong filter."""
-    from backends.change.image.prune import needed, service_images
-    from backends.change.pruning import default_matcher
-    from backends.change.volume.verbs import never_pruned
+    """Those images and volumes that a prune with ``--all`` selects. Raises ``BadCommand`` where a filter of docker's
+    ``config.json`` is wrong for them, or cannot be applied."""
+    from backends.change.clean_up import prunable
 
-    matches, specs = default_matcher(snapshot), service_images(snapshot)
-    return [
-        key
-        for key in keys
-        if isinstance(thing := get(snapshot, key), Image | Volume)
-        and matches(thing)
-        and not relations(snapshot).users(key)
-        and not (never_pruned(thing) if isinstance(thing, Volume) else needed(thing, specs))
-    ]
+    things = [thing for key in keys if isinstance(thing := get(snapshot, key), Image | Volume)]
+    return [thing.key for thing in prunable(things, snapshot)]
 
 
 _NEWER = "Asks the registry whether it has a newer image for the tag in use."

@@ -103,6 +103,11 @@ def _below(uses: Sequence[DiskUse], cells: int) -> list[Line]:
     if known:
         frees = f"A clean-up frees {size(sum(one.frees for one in known))} on {plural(len(known), 'node')}"
         out.append(line("  ", f"{frees}, of {size(sum(one.total for one in known))} that docker takes."))
+    if filters := next((use.clean_up.filters for use in known if use.clean_up.filters), ()):
+        text = f"Docker's pruneFilters apply: {', '.join(filters)}."
+        out.append(line("  ", (wrap(text, max(20, cells - 4), limit=1)[0], "muted")))
+    for refusal in dict.fromkeys(use.clean_up.refusal for use in known if use.clean_up.refusal):
+        out += [line("  ", (row, "warn")) for row in wrap(f"No clean-up: {refusal}.", max(20, cells - 4), limit=2)]
     for why in dict.fromkeys(one.problem for one in missing):
         names = listing([one.node for one in missing if one.problem == why])
         text = wrap(f"{names}  not asked: {why}", max(20, cells - 4), limit=1)[0]

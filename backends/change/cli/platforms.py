@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import platform
 import re
+from collections.abc import Mapping
 
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import BadCommand, refuse
 
 _PART = re.compile(r"[a-z0-9_.-]+")
 _SYSTEMS = ("linux", "windows", "darwin", "freebsd")
@@ -39,3 +40,19 @@ def platform_json(text: str) -> str:
         variant = ""
     fields = {"architecture": architecture, "os": parts[0], **({"variant": variant} if variant else {})}
     return json.dumps(fields, separators=(",", ":"))
+
+
+def canonical_platform(fields: Mapping[str, str]) -> str:
+    """Names a platform of the API so that equal platforms have equal names."""
+    architecture = fields.get("architecture", "")
+    variant = fields.get("variant") or ("v7" if architecture == "arm" else "")
+    implied = (architecture, variant) in (("amd64", "v1"), ("arm64", "v8"))
+    return "/".join(filter(None, (fields.get("os"), architecture, "" if implied else variant)))
+
+
+def platform_name(text: str) -> str:
+    """The canonical name of a flag's value; the value itself where it cannot be read."""
+    try:
+        return canonical_platform(json.loads(platform_json(text)))
+    except BadCommand:
+        return text

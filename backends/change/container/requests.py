@@ -11,6 +11,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import DETACH_KEYS, KERNEL_MEMORY, Flag, FlagTable, OptionSet, Section, Source
 from backends.change.pruning import Prune
 from backends.change.request import ManyNamed, OneNamed
+from backends.model import Kind
 
 _basic = partial(Flag, section=Section.BASIC)
 _limit = partial(Flag, section=Section.RESOURCES)
@@ -125,3 +126,5 @@ class ContainerUpdate(ManyNamed):
 
 class ContainerPrune(Prune):
     """``docker container prune``."""
+
+    kind = Kind.CONTAINER

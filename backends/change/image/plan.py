@@ -1,15 +1,22 @@
-"""Plans of ``docker image``: who uses an image, what becomes free, and the ways back. Pure."""
+"""Plans of ``docker image``: who uses an image, what becomes free, and the ways back."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from types import MappingProxyType
+
+from msgspec.structs import replace as changed
 
 from backends.change.cli.image_reference import registry_of, with_tag
+from backends.change.cli.platforms import canonical_platform, platform_name
+from backends.change.cli.surroundings import Surroundings
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.image.prune import image_pruning, needed, service_images
 from backends.change.image.removal import (
     NO_SUCH_IMAGE,
     ImageRemoval,
+    ImageStore,
     can_be_pulled,
     held_by,
     image_removal,
@@ -20,7 +27,8 @@ from backends.change.image.removal import (
 )
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
-from backends.change.steps import Compiled
+from backends.change.spec import nested
+from backends.change.steps import Compiled, Lookup
 from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext
 from backends.model import Image, Kind, Snapshot
@@ -108,9 +116,8 @@ def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
 
 def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     title = f"Remove image {listing(request.names)}{on_node(snapshot)}"
-    if variants := _variants(request, snapshot):
-        line = f"Removes the content for {variants}, also from other images that share it. The names stay."
-        return Story(title, (line, "Containers of that platform cannot be created until it is pulled again."))
+    if _variants(request, snapshot):
+        return _remove_platforms(title, request, snapshot)
     removal = _removal(request, snapshot)
     lines = [f"Nothing is removed unless the image is for {request.platforms[0]}."] if request.platforms else []
     for image in _losing_names(removal, snapshot):
@@ -133,6 +140,45 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
     if listed:
         lines.append(_freed(listed, snapshot))
     return Story(title, tuple(dict.fromkeys(lines)))
+
+
+def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> Story:
+    images = _named_images(request, snapshot)
+    if not images and (Kind.IMAGE, snapshot.node_id) in snapshot.listed_on:
+        return Story(title, ())
+    variants, wanted = _variants(request, snapshot), set(map(platform_name, request.platforms))
+    lines = (
+        f"Removes the content for {variants}, also from other images that share it. The names stay.",
+        "Containers of that platform cannot be created until it is pulled or built again.",
+    )
+    know, specs = list[str](), service_images(snapshot)
+    for image in images.values():
+        if image.platforms and wanted.issuperset(image.platforms):
+            users = " and ".join(filter(None, held_by(image, snapshot)))
+            reason = needed(image, specs) if not users else f"it is the image of {users}"
+            know.append(f"{image.name} has no other platform: it stays listed, but cannot be run.")
+            know += [f"{image.name} is still needed: {reason}."] if reason else []
+            know += [] if can_be_pulled(image, snapshot) else [_no_registry(image)]
+    return Story(title, lines, know=tuple(dict.fromkeys(know)))
+
+
+def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
+    """The images of this node, by the argument that names them."""
+    store, images = ImageStore(snapshot), {image.image_id: image for image in own_images(snapshot)}
+    return {name: images[id] for name in request.names if (id := store.resolve(name)[0]) in images}
+
+
+async def read_platforms(
+    request: ImageRemove, snapshot: Snapshot, lookup: Lookup, around: Surroundings
+) -> tuple[ImageRemove, Snapshot]:
+    """``Verb.complete`` of ``rmi --platform``: listings do not tell which platforms of an image are present."""
+    images = dict(snapshot.images)
+    for image in _named_images(request, snapshot).values() if _variants(request, snapshot) else ():
+        details = await lookup.call("GET", f"/images/{image.image_id}/json?manifests=1")
+        present = (item for item in nested(details, "Manifests") or () if item.get("Available"))
+        platforms = filter(None, (nested(item, "ImageData", "Platform") for item in present))
+        images[image.id] = changed(image, platforms=tuple(dict.fromkeys(map(canonical_platform, platforms))))
+    return request, replace(snapshot, images=MappingProxyType(images))
 
 
 def _no_registry(image: Image) -> str:
@@ -171,6 +217,12 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
     elif not variants and len(request.platforms) > 1:
         yield error("multiple platforms are not supported by the classic image store", "platform", "give one")
     if variants:
+        # The engine would remove the platforms before the missing one, and then fail.
+        for text, image in _named_images(request, snapshot).items():
+            present = image.platforms
+            if present is not None and (missing := [p for p in request.platforms if platform_name(p) not in present]):
+                instead = f"it has {listing(present, 10)}" if present else "remove it without --platform"
+                yield error(f"{text} has no content for {listing(missing)}.", "platform", instead)
         return
     forced = image_removal(request.names, snapshot, force=True)
     for text, reason in _removal(request, snapshot).refused.items():
@@ -196,9 +248,11 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    lines = ["What no build uses goes; :df shows how much that is. The next build is slow."]
+    what = "all build cache that no build uses" if request.options.flag("all") else "dangling build cache"
+    applied = [f"{name}={values[0]}" for name, values in request.filters.items() if name not in ("label", "label!")]
+    lines = [f"Removes {what}{f', if it matches {listing(applied, 10)}' if applied else ''}. The next build is slow."]
     if keep := request.options.text("keep-storage"):
         lines.append(f"It stops when the cache is down to {keep}.")
-    if {"label", "label!"} & request.filters.keys():
-        lines.append("The engine ignores label filters here: build cache has no labels.")
-    return Story(f"Remove unused build cache{on_node(snapshot)}", tuple(lines))
+    ignored = {"label", "label!"} & request.filters.keys()
+    know = ("Build cache has no labels: the engine ignores label filters, so they keep nothing.",) if ignored else ()
+    return Story(f"Remove unused build cache{on_node(snapshot)}", tuple(lines), know=know)

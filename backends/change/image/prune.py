@@ -68,7 +68,7 @@ def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
     store = ImageStore(snapshot, prune_parents=_prunes_parents(request, snapshot))
     specs, mounted = service_images(snapshot), _mounted(snapshot, store)
     removed, references, kept = list[Image](), list[str](), list[tuple[Image, str]]()
-    for image in sorted(_selected(request, snapshot), key=lambda image: (-len(image.ancestors), -image.size)):
+    for image in sorted(selected(request, snapshot), key=lambda image: (-len(image.ancestors), -image.size)):
         id = image.image_id
         if id in mounted or any(held_by(image, snapshot)):
             continue
@@ -84,14 +84,14 @@ def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
     return ImagePruning(tuple(removed), tuple(references), tuple(kept))
 
 
-def _selected(request: ImagePrune, snapshot: Snapshot) -> list[Image]:
+def selected(request: ImagePrune, snapshot: Snapshot) -> list[Image]:
+    """The images that the flags select, whether or not they are in use."""
     images = filter(pruning.matcher(request, snapshot), own_images(snapshot))
     every, containerd = request.options.flag("all"), uses_containerd(snapshot)
     if not containerd:
         bases = {id for image in own_images(snapshot) for id in image.ancestors}
         return [image for image in images if every or not (image.tags or image.image_id in bases)]
-    # Here label!=KEY=VALUE keeps the images without that key too, and a ! behind the key turns it round again.
-    keys = [label.partition("=")[0] for label in request.filters.get("label!", ()) if "=" in label or label[-1:] == "!"]
+    keys = [key for label in request.filters.get("label!", ()) for key in request.required_keys(label, snapshot)]
     return [
         image
         for image in images
@@ -119,13 +119,18 @@ def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
     )
 
 
+def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
+    """True where a snapshot alone would select too many images: see ``complete``."""
+    return "until" in request.filters and uses_containerd(snapshot)
+
+
 async def complete(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, around: Surroundings
 ) -> tuple[ImagePrune, Snapshot]:
     """In the containerd store ``until`` counts from when each name was pulled or tagged, which only the engine knows.
     Images that it does not list as old enough, under all their names, are planned as of unknown age."""
     request, snapshot = await pruning.complete(request, snapshot, lookup, around)
-    if "until" not in request.filters or not uses_containerd(snapshot):
+    if not needs_engine(request, snapshot):
         return request, snapshot
     listed = await Recorder(lookup).list(f"/images/json{query(filters=filters(until=[*request.filters['until']]))}")
     old = {nested(item, "Id"): set(nested(item, "RepoTags") or ()) for item in listed}

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import urlencode
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section
 from backends.change.cli.image_reference import name_and_tag, reference_error
+from backends.change.cli.numbers import parse_duration
 from backends.change.cli.platforms import platform_json
 from backends.change.cli.surroundings import Surroundings, newer
-from backends.change.pruning import PRUNE, Prune, PruneFilter, prune_query
+from backends.change.image.removal import uses_containerd
+from backends.change.pruning import PRUNE, Prune, PruneFilter, parse_until, prune_query
 from backends.change.request import ManyNamed, OneNamed, Request
 from backends.change.steps import Recorder, image_segments, query
-from backends.model import Snapshot
+from backends.model import Kind, Snapshot
 
 #: Seconds that removing gigabytes may take.
 _LONG = 600.0
@@ -84,6 +86,13 @@ class ImagePrune(Prune):
         )
     )
     accepted = ("dangling", *Prune.accepted)
+    kind = Kind.IMAGE
+
+    def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
+        # In the containerd store label!=KEY=VALUE keeps the images without that key too, and a ! behind the key turns
+        # it round again.
+        applies = uses_containerd(snapshot) and ("=" in label or label.endswith("!"))
+        return (label.partition("=")[0],) if applies else ()
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
         # The CLI sends a value of its own, which the engine wants no other to contradict.
@@ -145,6 +154,24 @@ class BuilderPrune(Prune):
         )
     )
     accepted = (*Prune.accepted, "unused-for", "id", "parent", "type", "description", "inuse", "shared", "private")
+
+    def validate(self, snapshot: Snapshot) -> PruneFilter:
+        checked, given = super().validate(snapshot), self.filters
+        if {"until", "unused-for"} <= given.keys():
+            raise refuse('conflicting filters: "until" and "unused-for"', "filter", "give one of them")
+        for name in sorted(given.keys() - {"label", "label!"}):
+            if len(given[name]) > 1:
+                raise refuse(f"filter '{name}' expects only one value", "filter", "give one of them")
+            if not given[name][0]:
+                raise refuse(f"filter '{name}' has no value", "filter", "give one, or leave it out")
+        for age in given.get("until") or given.get("unused-for", ()):
+            checked = replace(checked, until=parse_until(age, snapshot))
+            if newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else ""):
+                try:
+                    parse_duration(age)
+                except ValueError:
+                    raise refuse(f'this engine takes only a duration, not "{age}"', "filter", "such as 24h") from None
+        return checked
 
 
 async def prune_builds(request: BuilderPrune, recorder: Recorder, around: Surroundings) -> None:

@@ -39,6 +39,7 @@ VERBS = (
         "IMAGE [IMAGE...]",
         (Source.IMAGE,),
         check=plan.check_remove,
+        complete=plan.read_platforms,
         undo=plan.undo_remove,
         **_HERE,
         node=lambda request, snapshot: node_of(snapshot, Kind.IMAGE, request.names),

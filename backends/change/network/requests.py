@@ -9,6 +9,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section, Source
 from backends.change.pruning import Prune
 from backends.change.request import ManyNamed, OneNamed, Request
+from backends.model import Kind
 
 _address = partial(Flag, section=Section.ADDRESSES)
 _addresses = partial(Flag, section=Section.ADDRESSES, repeatable=True)
@@ -109,3 +110,5 @@ class NetworkRemove(ManyNamed):
 
 class NetworkPrune(Prune):
     """``docker network prune``."""
+
+    kind = Kind.NETWORK

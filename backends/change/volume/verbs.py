@@ -82,6 +82,7 @@ class VolumePrune(Prune):
         (Flag("all", types.BOOL, "Remove named volumes too", Section.BASIC, short="a", since="1.42"), *PRUNE.values())
     )
     accepted = ("all", "label", "label!")
+    kind = Kind.VOLUME
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
         values = self.filters.get("all", ())

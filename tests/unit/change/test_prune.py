@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,8 @@ from urllib.parse import unquote
 import pytest
 from msgspec.structs import replace as changed
 
-from backends.change.cli.flag_error import FlagError
+from backends.change.clean_up import prunable
+from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.surroundings import Surroundings
 from backends.change.image.removal import can_be_pulled, image_removal
 from backends.change.network.prune import pruning
@@ -27,7 +29,7 @@ from tests.unit.change.planned import planned, request_of, undo_line
 from tests.unit.change.scripted import Scripted
 from tests.unit.change.support import StandIn
 from tests.unit.change.world import NOW, by_id, world
-from tui.actions.changing import removal_lines
+from tui.actions.changing import meaning, removal_lines
 
 A, B, C, D = (f"sha256:{letter * 64}" for letter in "abcd")
 
@@ -67,6 +69,10 @@ def with_config(line: str, snapshot: Snapshot, folder: Path, *filters: str) -> P
         ("image prune -af --filter reference=distroless", "invalid filter 'reference'"),
         ("network prune --filter driver=bridge", "invalid filter 'driver'"),
         ("builder prune --filter untill=1h", "invalid filter 'untill'"),
+        ("builder prune --filter until=1h --filter unused-for=1h", "conflicting filters"),
+        ("builder prune --filter unused-for=7d", "failed to parse"),
+        ("builder prune --filter type=a --filter type=b", "filter 'type' expects only one value"),
+        ("builder prune --filter inuse=", "filter 'inuse' has no value"),
         ("network prune --filter =x", "invalid filter ''"),
         ("volume prune --filter until=1h", "invalid filter 'until'"),
         ("volume prune --filter all=yes", "invalid filter 'all=yes'"),
@@ -261,14 +267,118 @@ def test_no_undo_removes_an_image_that_was_there_before() -> None:
     assert not undo_line(planned("pull app:1", snapshot))
 
 
+def with_platforms(line: str, snapshot: Snapshot, *present: str) -> Plan:
+    """Plans with an engine whose images have these platforms, each as ``ARCHITECTURE/VARIANT``."""
+    platforms = [dict(zip(("os", "architecture", "variant"), f"linux/{p}".split("/"), strict=True)) for p in present]
+    manifests = [{"Available": True, "ImageData": {"Platform": platform}} for platform in platforms]
+    not_pulled = {"Available": False, "ImageData": {"Platform": {"os": "linux", "architecture": "s390x"}}}
+    engine = Scripted()
+    engine.reads["/"] = {"Manifests": [*manifests, not_pulled, {"Available": True, "Kind": "attestation"}]}
+    found = asyncio.run(plan(request_of(line), snapshot, engine, around=Surroundings(environ={})))
+    assert isinstance(found, Plan)
+    return found
+
+
+def test_rmi_of_a_platform_is_planned_by_what_the_image_has() -> None:
+    box = Container(id="c", name="web", node_id="mgr", state="running", image_id=A)
+    snapshot = node_with(image(A, "app:1"), box, containerd_store=True)
+    (error,) = with_platforms("rmi -f --platform amd64,s390x app:1", snapshot, "amd64/").errors
+    assert (error.sentence, error.instead) == ("app:1 has no content for s390x.", "it has linux/amd64")
+    assert with_platforms("rmi -f --platform arm app:1", snapshot, "arm/v7").know[:2] == (
+        "app:1 has no other platform: it stays listed, but cannot be run.",
+        "app:1 is still needed: it is the image of web.",
+    )
+    assert not with_platforms("rmi -f --platform amd64 other:1", snapshot).lines
+
+
 def test_rmi_of_a_platform_keeps_the_names() -> None:
     snapshot = node_with(image(A, "app:1"), containerd_store=True)
-    found = planned("rmi -f --platform linux/aarch64/8,armel app:1", snapshot)
+    found = with_platforms("rmi -f --platform linux/aarch64/8,armel app:1", snapshot, "arm64/", "arm/v6", "amd64/")
+    assert not found.know
     assert [unquote(path) for path in deletes(found)] == [
         'app:1?force=1&platforms={"architecture":"arm64","os":"linux","variant":"v8"}'
         '&platforms={"architecture":"arm","os":"linux","variant":"v6"}'
     ]
     assert "The names stay." in found.sentence
     assert not found.errors
-    assert planned("rmi --platform linux/amd64 app:1", snapshot).errors[0].instead == "add --force"
+    assert with_platforms("rmi --platform linux/amd64 app:1", snapshot, "amd64/").errors[0].instead == "add --force"
     assert planned("rmi --platform linux/amd64,linux/arm app:1", node_with(image(A, "app:1"))).errors
+
+
+def labelled(**labels: str) -> Snapshot:
+    """One unused object of each kind with these labels, named ``kept``, and one without, named ``spare``."""
+    things: list[Image | Volume | Container | Network] = []
+    for name, id, own in (("kept", A, labels), ("spare", B, {})):
+        fields: dict[str, Any] = {"name": name, "node_id": "mgr", "labels": own}
+        things += [Volume(**fields), Network(id=name, **fields), Container(id=name, **fields)]
+        things.append(image(id, f"{name}:1", labels=own))
+    snapshot = node_with(*things, api_version="1.51")
+    return replace(snapshot, listed=dict.fromkeys(Kind, NOW))
+
+
+PRUNES = ("container prune", "volume prune -a", "network prune", "image prune -a")
+
+
+@pytest.mark.parametrize("line", PRUNES)
+def test_a_negative_filter_that_keeps_nothing_is_a_warning(line: str, tmp_path: Path) -> None:
+    snapshot, noun = labelled(keep="yes"), line.split()[0]
+    assert not planned(f"{line} --filter label!=keep --filter label!=keep=yes", snapshot).warned
+    for label, advice in (("kepe", "did you mean keep?"), ("keep=no", "did you mean keep=yes?"), ("x", "check its")):
+        (warning,) = planned(f"{line} --filter label!=keep --filter label!={label}", snapshot).warned
+        assert f"No {noun} here has the label {label}, so the filter label!={label} keeps nothing; {advice}" in warning
+    configured = with_config(line, snapshot, tmp_path, "label!=kepe")
+    assert isinstance(configured, Plan)
+    assert "keeps nothing" in configured.warned[0]
+
+
+def test_a_label_on_another_node_keeps_nothing_here() -> None:
+    snapshot = node_with(Volume(name="a", node_id="mgr"), Volume(name="b", node_id="w1", labels={"keep": ""}))
+    assert planned("volume prune --filter label!=keep", snapshot).warned
+
+
+def test_a_filter_that_keeps_unlabelled_images_is_not_said_to_keep_nothing() -> None:
+    found = planned("image prune --filter label!=a=b", node_with(image(A), containerd_store=True))
+    assert found.warned == ("No image here has the label a=b; check its spelling.",)
+
+
+def test_builder_prune_says_what_it_takes() -> None:
+    assert planned("builder prune").lines[0].startswith("Removes dangling build cache.")
+    found = planned("builder prune -a --filter until=1h --filter label!=keep")
+    assert "all build cache that no build uses, if it matches until=1h." in found.sentence
+    assert "keep nothing" in found.warned[0]
+    for version, refused in (("1.41", True), ("1.51", False)):
+        dated = preview(request_of("builder prune --filter until=2020-01-01"), node_with(api_version=version))
+        assert bool(dated.errors) is refused
+
+
+@pytest.fixture
+def configure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], object]:
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    return lambda text: (tmp_path / "config.json").write_text(json.dumps({"pruneFilters": [text]}))
+
+
+@pytest.mark.parametrize("line", PRUNES)
+def test_the_preview_announces_no_more_than_the_plan(line: str, configure: Callable[[str], object]) -> None:
+    snapshot = labelled(keep="yes")
+    configure("label!=keep")
+    text = meaning(f"docker {line}", snapshot).text
+    assert ("Removes spare" in text, "Removes kept" in text) == (True, False)
+    # AND it does not guess for another node, or without the containers
+    assert meaning(f"docker -H ssh://w1 {line}", snapshot).text.startswith("The engine is asked first")
+    assert meaning(f"docker {line}", replace(snapshot, listed={})).text.startswith("The engine is asked first")
+    configure("lable!=keep")
+    assert meaning(f"docker {line}", snapshot).wrong
+
+
+def test_marked_rows_stay_where_the_prune_command_keeps_them(configure: Callable[[str], object]) -> None:
+    things = image(A, created=1.0), image(B, labels={"tier": "web"}), Volume(name="v", node_id="mgr", created=1.0)
+    classic, containerd = node_with(*things), node_with(*things, containerd_store=True)
+    configure("label!=tier=db")
+    assert prunable(things, classic) == list(things)
+    assert prunable(things, containerd) == list(things[1:])
+    configure("until=1h")
+    assert prunable(things[:2], classic) == [things[0]]
+    assert meaning("docker image prune -a", containerd).text.startswith("The engine is asked first")
+    for thing in things[1:]:
+        with pytest.raises(BadCommand):
+            prunable([thing], containerd)

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+import json
+from pathlib import Path
+
+import pytest
+
+from backends.change.clean_up import CleanUp
 from backends.disk_usage import ask_all, disk_use
 from backends.fake import FakeServer
-from backends.model import Kind, Service, Snapshot
+from backends.model import Kind, Snapshot
 from tests.unit.cluster.test_on_fake import cluster_on
 
 GIB = 1 << 30
@@ -17,7 +23,7 @@ ANSWER = {
     ],
     "Containers": [
         {"Names": ["/web"], "ImageID": "sha256:a", "SizeRw": 5, "State": "running", "Mounts": [{"Name": "data"}]},
-        {"Names": ["/done"], "ImageID": "sha256:a", "SizeRw": 7, "State": "exited"},
+        {"Id": "done", "Names": ["/done"], "ImageID": "sha256:a", "SizeRw": 7, "State": "exited"},
     ],
     "Volumes": [
         {"Name": "data", "UsageData": {"Size": 2 * GIB, "RefCount": 1}},
@@ -29,9 +35,9 @@ ANSWER = {
 
 def test_a_clean_up_leaves_what_is_used_and_what_a_rollback_needs() -> None:
     # GIVEN a service that was updated from web:1
-    service = Service(id="s", name="web", image="web:2", previous_image="web:1@sha256:1")
+    clean_up = CleanUp(frozenset({"done"}), frozenset({"sha256:c"}), {"sha256:b": "a rollback of web goes back to it"})
     # WHEN a node is measured
-    found = disk_use(ANSWER, Snapshot(services={"s": service}), "")  # type: ignore[arg-type]
+    found = disk_use(ANSWER, Snapshot(), "", clean_up)  # type: ignore[arg-type]
     # THEN shared layers count once, and volumes are no part of the clean-up
     assert (found.images, found.volumes, found.cache) == (9 * GIB, 3 * GIB, 30)
     assert found.freed == {"cache": (2, 20), "image": (1, 2 * GIB), "container": (1, 7), "volume": (1, GIB)}
@@ -48,3 +54,30 @@ async def test_nodes_that_cannot_be_asked_say_why() -> None:
         found = {one.node: one for one in await ask_all(cluster)}
         assert found["manager-1"].total > GIB
         assert found["worker-5"].problem == "it is down"
+
+
+def test_recent_build_cache_stays_with_what_it_is_built_on() -> None:
+    old, recent = {"LastUsedAt": "1970-01-01T00:00:01Z"}, {"LastUsedAt": "1970-01-01T00:00:09Z"}
+    records = [
+        {"ID": "a", "Size": 1, **old},
+        {"ID": "b", "Size": 2, "Parent": "a", **old},
+        {"ID": "c", "Size": 4, "Parents": ["b"], **recent},
+        {"ID": "d", "Size": 8, "Parents": ["a"], **old},
+    ]
+    use = disk_use({"BuildCache": records}, Snapshot(), "", CleanUp(cache_until=5.0))  # type: ignore[dict-item]
+    assert use.freed["cache"] == (1, 8)
+
+
+@pytest.mark.parametrize(
+    ("filters", "kinds"), [([], {"image", "container", "cache"}), (["label=none"], {"cache"}), (["lable=x"], set())]
+)
+async def test_the_filters_of_dockers_configuration_apply(
+    filters: list[str], kinds: set[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "config.json").write_text(json.dumps({"pruneFilters": filters}))
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    async with FakeServer("demo") as server, cluster_on(server, Kind.NODE) as cluster:
+        server.api.host.build_steps = 6
+        use = next(use for use in await ask_all(cluster) if use.node == "manager-1")
+    assert {kind for kind, (count, _) in use.freed.items() if count} - {"volume"} == kinds
+    assert bool(use.clean_up.refusal) == (not kinds)

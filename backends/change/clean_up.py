@@ -1,0 +1,83 @@
+"""What a clean-up removes. It asks the planners of the prune commands, with the ``pruneFilters`` of docker's
+``config.json``, so that it never takes or promises more than they do."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from backends.api import Cluster
+from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.cli.flags import OptionSet
+from backends.change.cli.surroundings import Surroundings
+from backends.change.container.plan import pruned
+from backends.change.container.requests import ContainerPrune
+from backends.change.image import prune as images
+from backends.change.image.requests import BuilderPrune, ImagePrune
+from backends.change.network.users import seen_from
+from backends.change.pruning import complete, with_default_filters
+from backends.change.run.changer import Changer
+from backends.change.run.journal import Journal
+from backends.change.volume.verbs import VolumePrune, never_pruned
+from backends.model import Image, Snapshot, Volume
+from backends.state.relations import relations
+
+_ALL_IMAGES = ImagePrune(options=OptionSet.of(ImagePrune.flags, {"all": ["true"]}))
+
+
+@dataclass(frozen=True, slots=True)
+class CleanUp:
+    """What ``container prune``, ``image prune --all`` and ``builder prune --all`` remove on one node."""
+
+    containers: frozenset[str] = frozenset()
+    images: frozenset[str] = frozenset()
+    kept: Mapping[str, str] = field(default_factory=dict)
+    """Why an unused image stays, by its ID."""
+    cache_until: float | None = None
+    """Build cache that was used after this time stays."""
+    filters: tuple[str, ...] = ()
+    """The ``pruneFilters`` that apply."""
+    refusal: str = ""
+    """Why nothing is removed, as part of a sentence."""
+
+
+async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
+    """Only reads. Raises ``BackendError``."""
+    engine, around = await cluster.engine_at(node_id), Surroundings()
+    changer = Changer(cluster, Journal(None), node_id=node_id, node_engine=None if engine is cluster.engine else engine)
+    snapshot = await changer.survey(_ALL_IMAGES)
+    try:
+        containers, _ = await complete(ContainerPrune(), snapshot, engine, around)
+        builder, _ = await complete(BuilderPrune(), snapshot, engine, around)
+        pruning = images.image_pruning(*await images.complete(_ALL_IMAGES, snapshot, engine, around))
+    except BadCommand as refused:
+        return CleanUp(refusal=refused.errors[0].sentence)
+    return CleanUp(
+        frozenset(container.id for container in pruned(containers, snapshot)),
+        frozenset(image.image_id for image in pruning.removed),
+        {image.image_id: reason for image, reason in pruning.kept},
+        builder.validate(snapshot).until,
+        containers.options.values("filter"),
+    )
+
+
+def prunable(things: Sequence[Image | Volume], snapshot: Snapshot) -> list[Image | Volume]:
+    """Those of the images or volumes that a prune with ``--all`` selects on their nodes. Raises ``BadCommand``."""
+    chosen: set[str] = set()
+    for node_id in {thing.node_id for thing in things if isinstance(thing, Image)}:
+        chosen |= _prunable_images(seen_from(snapshot, node_id))
+    if volumes := [thing for thing in things if isinstance(thing, Volume)]:
+        matches = with_default_filters(VolumePrune(), os.environ).validate(snapshot).matches
+        chosen |= {volume.id for volume in volumes if matches(volume) and not never_pruned(volume)}
+    return [thing for thing in things if thing.id in chosen and not relations(snapshot).users(thing.key)]
+
+
+def _prunable_images(snapshot: Snapshot) -> set[str]:
+    request = with_default_filters(_ALL_IMAGES, os.environ)
+    request.validate(snapshot)
+    if images.needs_engine(request, snapshot):
+        reason = "docker's pruneFilters have until, and only the engine knows when an image was pulled"
+        raise refuse(reason, "filter", "use :docker image prune --all")
+    specs = images.service_images(snapshot)
+    return {image.id for image in images.selected(request, snapshot) if not images.needed(image, specs)}
