@@ -203,9 +203,7 @@ def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
 def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     """``docker container prune``."""
     found = pruned(request, snapshot)
-    lines = [
-        f"Removes {one.name} ({short_image(one.image)}), {one.status[:1].lower()}{one.status[1:]}." for one in found
-    ]
+    lines = [f"Removes {box.name} ({short_image(box.image)}), {box.status.lower() or box.state}." for box in found]
     reason = "stopped container matches the filter" if "filter" in request.options else "container is stopped"
     of_tasks = sum(bool(one.service_id) for one in found)
     know = (

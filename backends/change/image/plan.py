@@ -248,7 +248,11 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    what = "all build cache that no build uses" if request.options.flag("all") else "dangling build cache"
+    what = (
+        "all build cache that no build uses"
+        if request.options.flag("all")
+        else "build cache that no build or image uses"
+    )
     applied = [f"{name}={values[0]}" for name, values in request.filters.items() if name not in ("label", "label!")]
     lines = [f"Removes {what}{f', if it matches {listing(applied, 10)}' if applied else ''}. The next build is slow."]
     if keep := request.options.text("keep-storage"):

@@ -342,7 +342,7 @@ def test_a_filter_that_keeps_unlabelled_images_is_not_said_to_keep_nothing() -> 
 
 
 def test_builder_prune_says_what_it_takes() -> None:
-    assert planned("builder prune").lines[0].startswith("Removes dangling build cache.")
+    assert planned("builder prune").lines[0].startswith("Removes build cache that no build or image uses.")
     found = planned("builder prune -a --filter until=1h --filter label!=keep")
     assert "all build cache that no build uses, if it matches until=1h." in found.sentence
     assert "keep nothing" in found.warned[0]
@@ -382,3 +382,8 @@ def test_marked_rows_stay_where_the_prune_command_keeps_them(configure: Callable
     for thing in things[1:]:
         with pytest.raises(BadCommand):
             prunable([thing], containerd)
+
+
+def test_a_container_without_a_status_text_is_described_by_its_state() -> None:
+    box = Container(id="c", name="old", node_id="mgr", image="app:1", state="exited")
+    assert planned("container prune", node_with(box)).lines == ("Removes old (app:1), exited.",)
