@@ -37,6 +37,12 @@ class Action(StrEnum):
     """The task has to leave its node, and its successor stays pending."""
     ABANDON = "abandon"
     """A local volume or bind mount stays on the node that its task leaves."""
+    UNMOUNT = "unmount"
+    """A service goes on without a named volume that it wrote to."""
+    STALL = "stall"
+    """An update that starts new tasks first finds no node for them, and waits."""
+    KEEP = "keep"
+    """The engine will refuse a removal; ``note`` says who uses the object."""
     PAUSE = "pause"
     UNPAUSE = "unpause"
     SIGNAL = "signal"
@@ -122,7 +128,9 @@ class PredictedEffect:
         }
 
 
-_LOSING = frozenset({Action.EVICT, Action.DEMOTE, Action.ROTATE, Action.WEAKEN, Action.REVERT})
+_LOSING = frozenset(
+    {Action.EVICT, Action.UNMOUNT, Action.KEEP, Action.DEMOTE, Action.ROTATE, Action.WEAKEN, Action.REVERT}
+)
 _ADDING = frozenset(
     {Action.CREATE, Action.START, Action.UNPAUSE, Action.CONNECT, Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN}
 )

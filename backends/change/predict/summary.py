@@ -73,6 +73,15 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             yield f"The last update of {effect.name} is paused: after this write, a rollback returns to its spec."
         elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
             yield f"{effect.name} runs on outside the swarm's control. docker service update --force restarts tasks."
+        elif effect.action is Action.UNMOUNT:
+            yield f"{effect.owner} no longer mounts {effect.name}: it runs without the data that was in {effect.path}."
+        elif effect.action is Action.STALL:
+            yield (
+                f"No node fits a new task of {effect.name} beside the old ones ({effect.note}): the update waits, and "
+                "they keep running. The update order stop-first frees their ports and reservations first."
+            )
+        elif effect.action is Action.KEEP:
+            yield f"The {effect.kind} {effect.name} is used by {effect.note}: removing it will fail."
         elif effect.action is Action.UNKNOWN and effect.kind != "volume":
             yield f"Unknown effect: {effect.note}."
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
@@ -96,5 +105,8 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
             else:
                 advice = f" {places}: a placement constraint keeps a service with its data." if places else ""
                 yield f"{owners} may start on another node, without the data in {names}.{advice}"
-    if stranded := [effect.name for effect in effects if effect.action is Action.EVICT]:
+    evicted = [effect for effect in effects if effect.action is Action.EVICT]
+    for owner, reason in dict.fromkeys((effect.owner, effect.note) for effect in evicted if effect.note):
+        yield f"No node fits a new task of {owner} ({reason}): it stays pending after the old one has stopped."
+    if stranded := [effect.name for effect in evicted if not effect.note]:
         yield f"No other node fits {listing(stranded)}: {'it stays' if len(stranded) == 1 else 'they stay'} pending."

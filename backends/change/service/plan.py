@@ -115,12 +115,14 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
         if restarts(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
             unfinished = service.update is not None and not service.update.state.endswith("completed")
             lines += ["Its unfinished update continues."] if unfinished and not _rolls_back(compiled) else []
-    if moved := counts[Action.MOVE] + counts[Action.EVICT]:
-        leaving = (Action.MOVE, Action.EVICT)
-        nodes = sorted({e.node for e in compiled.effects if e.action in leaving and e.owner == service.name})
-        lines.append(
-            f"Moves {plural(moved, 'task')} of {name} off {listing(nodes)}, where the constraints do not match."
-        )
+    leaving = [e for e in compiled.effects if e.action in (Action.MOVE, Action.EVICT) and e.owner == service.name]
+    if moved := [effect for effect in leaving if effect.certain and not effect.note]:
+        nodes = listing(sorted({effect.node for effect in moved}))
+        lines.append(f"Moves {plural(len(moved), 'task')} of {name} off {nodes}, where the constraints do not match.")
+    if stopped := sum(bool(effect.note) for effect in leaving):
+        lines.append(f"Stops {'up to ' * (stopped > 1)}{plural(stopped, 'task')} of {name} without a replacement.")
+    if any(effect.action is Action.STALL and effect.name == service.name for effect in compiled.effects):
+        lines.append(f"Begins an update of {name} that cannot finish.")
     if service.mode is Mode.GLOBAL and (rest := Counter({a: counts[a] for a in (Action.STOP, Action.START)})).total():
         lines.append(f"{name} runs on other nodes: {task_summary(rest)}.")
     return lines

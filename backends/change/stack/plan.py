@@ -113,8 +113,9 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
     names, services = listing(request.names), [s for s in snapshot.services.values() if s.stack in request.names]
     tasks = sum(tasks_of(service, snapshot) for service in services)
     lines = [f"Removes {names} with {plural(len(services), 'service')}, and stops {plural(tasks, 'task')}, for good."]
+    kept = {effect.id for effect in compiled.effects if effect.action is Action.KEEP} if compiled else set()
     goes = [
-        (f"{kind}s", [one.name for one in things.values() if one.stack in request.names])
+        (f"{kind}s", [one.name for one in things.values() if one.stack in request.names and one.id not in kept])
         for kind, things in (
             ("service", snapshot.services),
             ("network", snapshot.networks),
