@@ -16,7 +16,7 @@ from backends.change.service.check import subject
 from backends.change.service.defaults import normalized
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import ApiCall, Compiled, filters, query, segment
-from backends.model import Kind, Network, Node, Service, Snapshot, Swarm
+from backends.model import Kind, Network, Node, Service
 
 #: The writes that are understood, by their first and last path segments; ``remove`` is a DELETE.
 _ACTS = {
@@ -37,7 +37,7 @@ _NEW_TASK = (Action.START, Action.REPLACE, Action.MOVE)
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Returns the same steps, each write with its effects. Only reads. Raises ``BackendError``."""
-    predictor = _Predictor(compiled, inspector, await _with_history_limit(compiled, inspector))
+    predictor = _Predictor(compiled, inspector)
     direct = [[] if step.reads else await predictor.effects(step) for step in compiled.steps]
     lost = iter(await volumes.deleted_with([effect for effects in direct for effect in effects], inspector))
     steps = [
@@ -47,20 +47,11 @@ async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     return replace(compiled, steps=tuple(steps))
 
 
-async def _with_history_limit(compiled: Compiled, inspector: Inspector) -> Snapshot:
-    """The limit of the task history decides which past tasks a new one deletes."""
-    snapshot = inspector.snapshot
-    if not snapshot.is_manager or not any(target.kind in ("service", "node") for target in compiled.targets):
-        return snapshot
-    limit = nested(await inspector.read("/swarm"), "Spec", "Orchestration", "TaskHistoryRetentionLimit")
-    return snapshot if limit is None else replace(snapshot, swarm=Swarm(id="", task_history=int(limit)))
-
-
 class _Predictor:
     """Goes through the writes of one plan in order."""
 
-    def __init__(self, compiled: Compiled, inspector: Inspector, snapshot: Snapshot) -> None:
-        self._inspector, self._snapshot = inspector, snapshot
+    def __init__(self, compiled: Compiled, inspector: Inspector) -> None:
+        self._inspector, self._snapshot = inspector, inspector.snapshot
         self._before = {target.id: as_object(target.before) for target in compiled.targets}
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}

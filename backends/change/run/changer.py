@@ -148,7 +148,13 @@ class Changer:
         """Reads anew what the plan of a request stands on. Raises ``BackendError``."""
         if self.everywhere:
             known = self.just_seen or (await survey(self.cluster)).snapshot
-            return await self._with_aliases(request, await self._seen_from_node(known))
+            known = await self._with_aliases(request, await self._seen_from_node(known))
+        else:
+            known = await self._listed_anew(request)
+        changes_tasks = Kind.TASK in verb_of(request).needs and known.is_manager
+        return await _with_history_limit(known, self.engine) if changes_tasks else known
+
+    async def _listed_anew(self, request: Request) -> Snapshot:
         known, inputs = await self._seen_from_node(self.cluster.snapshot), list[Input]()
         if known.engine is None:
             info = await self.engine.info()
@@ -184,8 +190,8 @@ class Changer:
         tasks = await manager.list(Kind.TASK, {"service": list(services)}) if services else ()
         others = {id: task for id, task in known.tasks.items() if task.service_id not in ids}
         listed = {task.id: task for task in tasks if isinstance(task, Task)}
-        swarm = await manager.swarm()  # for the limit of the task history
-        return replace(known, swarm=swarm, services={**known.services, **services}, tasks=others | listed)
+        known = replace(known, services={**known.services, **services}, tasks=others | listed)
+        return await _with_history_limit(known, manager)
 
     async def _with_tasks(self, request: Request, known: Snapshot, at: float) -> Snapshot:
         """The tasks of the services that it changes, as they are before."""
@@ -414,6 +420,11 @@ class Changer:
         entry = end.outcome.entry or prepared.entry
         with contextlib.suppress(OSError):  # its beginning is there; a full disk does not make it undone
             self.journal.append(entry.ended(end.ending, end.sentence, end.seconds))
+
+
+async def _with_history_limit(known: Snapshot, manager: Engine) -> Snapshot:
+    """The limit of the task history decides which past tasks a new one deletes."""
+    return replace(known, swarm=await manager.swarm())
 
 
 def _listing(
