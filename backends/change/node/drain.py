@@ -8,14 +8,13 @@ from operator import attrgetter
 
 import msgspec
 
-from backends.model import Kind, Mode, MountSpec, Node, Service, Snapshot, Task
+from backends.change.predict.tasks import displaced, local_data, moves_away
+from backends.model import Kind, Mode, Node, Service, Snapshot, Task
 from backends.state.placement import placement, reserved
 from backends.state.relations import Relations, relations
 from backends.state.wording import duration, listing, plural
 
 _GIB = 1 << 30
-#: Types of file systems that a volume of the local driver mounts over the network.
-_SHARES = ("nfs", "nfs4", "cifs", "smb3")
 #: Longest start of a task, in seconds, that counts as a measure: longer ones waited for something else.
 _LONGEST_START = 600.0
 
@@ -28,8 +27,8 @@ class Moved:
     tasks: tuple[Task, ...]
     to: tuple[str, ...]
     """Names of the nodes that could take them, the emptiest first; empty where none can."""
-    stays: str = ""
-    """Why they do not move at all: a global service, a job."""
+    stays: bool = False
+    """True where they only stop: the service is global, or restarts no task."""
     waits: str = ""
     """Why they would wait: what keeps every other node from taking them."""
     pause: str = ""
@@ -94,7 +93,9 @@ class Drain:
         count, ending = (sum(len(m.tasks) for m in part) for part in (going, [m for m in self.moved if m.stays]))
         if not self.moved:
             return f"No tasks run on {names}; none will be placed there."
-        also = f" {plural(ending, 'task')} of global services only stop{'s' if ending == 1 else ''}." if ending else ""
+        all_global = all(m.service.mode in (Mode.GLOBAL, Mode.GLOBAL_JOB) for m in self.moved if m.stays)
+        whose = "of global services" if all_global else "of services that are global or never restart"
+        also = f" {plural(ending, 'task')} {whose} only stop{'s' if ending == 1 else ''}." if ending else ""
         if not count:
             return f"No tasks move off {names}.{also}"
         it = "it" if count == 1 else "them"
@@ -148,14 +149,11 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
     """Works out what draining nodes does, from the tasks that are listed."""
     index = relations(snapshot)
     ids = {node.id for node in nodes}
-    by_service: dict[str, list[Task]] = {}
-    for id in ids:
-        for task in index.tasks_on(id):
-            if not task.is_over and task.desired_state == "running" and task.service_id in snapshot.services:
-                by_service.setdefault(task.service_id, []).append(task)
+    services = {task.service_id for id in ids for task in index.tasks_on(id)} & snapshot.services.keys()
+    leaving = {s: [task for id in ids for task in displaced(snapshot.services[s], id, snapshot)] for s in services}
     without = _without(ids, snapshot)
     load = _load(without)
-    moved = [_moved(snapshot.services[id], tasks, ids, index, without, load) for id, tasks in by_service.items()]
+    moved = [_moved(snapshot.services[id], tasks, ids, index, without, load) for id, tasks in leaving.items() if tasks]
     standing = [c.name for id in ids for c in index.containers_on(id) if not c.service_id and c.state == "running"]
     # Stranded tasks first, then those that leave data behind.
     moved.sort(key=lambda m: (not m.stranded, not m.data, bool(m.stays), m.service.name))
@@ -214,9 +212,8 @@ def _moved(
     data = local_data(service, index.snapshot)
     volumes, binds = (tuple(m.source or m.target for m in data if m.type == kind) for kind in ("volume", "bind"))
     ports = tuple(f"{p.published}/{p.protocol}" for p in service.ports if p.mode == "host" and p.published)
-    if service.mode in (Mode.GLOBAL, Mode.GLOBAL_JOB):
-        stays = "global: one task on each node, it only stops here"
-        return Moved(service, tuple(tasks), (), stays, volumes=volumes, binds=binds, ports=ports)
+    if not moves_away(service):
+        return Moved(service, tuple(tasks), (), True, volumes=volumes, binds=binds, ports=ports)
     where = placement(service, without)
     to = tuple(sorted((node.name for node in where.fitting), key=lambda name: (load.get(name, 0), name)))
     live = [t for t in index.tasks_of(service.id) if t.state == "running" and t.desired_state == "running"]
@@ -225,26 +222,7 @@ def _moved(
     start = min((s for s in starts if 0 <= s <= _LONGEST_START), default=None)
     waits = "" if to else where.summary
     pause = "" if rest else _pause(start, bool(to))
-    return Moved(service, tuple(tasks), to, "", waits, pause, rest, start, volumes, binds, ports, where.unknown)
-
-
-def local_data(service: Service, snapshot: Snapshot) -> tuple[MountSpec, ...]:
-    """The mounts whose data stays on the node when a task moves."""
-    return tuple(
-        mount
-        for mount in service.mounts
-        if (mount.type == "bind" and not mount.read_only)
-        or (mount.type == "volume" and mount.driver in ("", "local") and not _follows(mount.source, snapshot))
-    )
-
-
-def _follows(name: str, snapshot: Snapshot) -> bool:
-    """Tells whether a volume is known to be off the node's disk: another driver, or a network share."""
-    return any(
-        volume.driver not in ("", "local") or volume.options.get("type", "") in _SHARES
-        for volume in snapshot.volumes.values()
-        if volume.name == name
-    )
+    return Moved(service, tuple(tasks), to, False, waits, pause, rest, start, volumes, binds, ports, where.unknown)
 
 
 def _pause(start: float | None, fits: bool) -> str:

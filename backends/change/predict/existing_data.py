@@ -9,10 +9,9 @@ import asyncio
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from backends.change.node.drain import local_data
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
-from backends.change.predict.tasks import eligible_nodes
+from backends.change.predict.tasks import eligible_nodes, local_data
 from backends.change.spec import as_object, nested
 from backends.change.steps import filters, query
 from backends.errors import BackendError

@@ -10,7 +10,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from backends.change.node.drain import local_data
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.spec import Spec, as_object
 from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
@@ -19,6 +18,8 @@ from backends.state.placement import placement
 from backends.state.relations import relations
 
 _GLOBAL = (Mode.GLOBAL, Mode.GLOBAL_JOB)
+#: Types of file systems that a volume of the local driver mounts over the network.
+_SHARES = ("nfs", "nfs4", "cifs", "smb3")
 #: Go sorts up to this many slots stably. Beyond that, which of two equal slots a scale-down takes is not predictable.
 _STABLE_SORT = 12
 
@@ -154,6 +155,25 @@ def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, mov
     yield from _reaped(slot, snapshot)
 
 
+def local_data(service: Service, snapshot: Snapshot) -> tuple[MountSpec, ...]:
+    """The mounts whose data stays on the node when a task moves."""
+    return tuple(
+        mount
+        for mount in service.mounts
+        if (mount.type == "bind" and not mount.read_only)
+        or (mount.type == "volume" and mount.driver in ("", "local") and not _follows(mount.source, snapshot))
+    )
+
+
+def _follows(name: str, snapshot: Snapshot) -> bool:
+    """Tells whether a volume is known to be off the node's disk: another driver, or a network share."""
+    return any(
+        volume.driver not in ("", "local") or volume.options.get("type", "") in _SHARES
+        for volume in snapshot.volumes.values()
+        if volume.name == name
+    )
+
+
 def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: bool) -> Iterator[PredictedEffect]:
     for mount in data:
         if mount.source:
@@ -257,6 +277,16 @@ def _global(
         yield PredictedEffect(Action.STOP, "service", service.name, service.id)
 
 
+def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
+    """The tasks of a service that stop when a node no longer takes it."""
+    return [task for slot in _slots(service, snapshot) if (task := slot.active) and task.node_id == node_id]
+
+
+def moves_away(service: Service) -> bool:
+    """Whether a ``displaced`` task is started again on another node."""
+    return service.mode not in _GLOBAL and will_restart(service)
+
+
 def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """The tasks that stop, move or start when a node gets another availability, role or labels; ``node`` is as it will
     be. A paused node keeps its tasks, whatever their constraints say."""
@@ -265,13 +295,11 @@ def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
         matches, slots = _matches(service, node), _slots(service, snapshot)
         here = [slot for slot in slots if (task := slot.holder) is not None and task.node_id == node.id]
         if node.availability == "drain" or (node.availability == "active" and not matches):
-            for slot in here:
-                if (task := slot.active) is None:
-                    continue
-                if service.mode in _GLOBAL or not will_restart(service):
-                    yield _effect(Action.STOP, task, service, snapshot, delayed=True)
+            for task in displaced(service, node.id, snapshot) if here else ():
+                if moves_away(service):
+                    yield from _replaced(next(s for s in here if task in s.tasks), task, service, after, moves=True)
                 else:
-                    yield from _replaced(slot, task, service, after, moves=True)
+                    yield _effect(Action.STOP, task, service, snapshot, delayed=True)
         elif node.takes_tasks and matches and service.mode is Mode.GLOBAL and not here:
             yield from _started(service, node=node.name)
             for slot in slots:

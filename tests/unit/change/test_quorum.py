@@ -10,8 +10,9 @@ import pytest
 from backends.change.node.drain import drain
 from backends.change.node.quorum import Votes, demoting, leaving, promoting
 from backends.change.plan import Verdict
-from backends.change.predict.effects import Danger
-from backends.model import Attachment, Container
+from backends.change.predict.effects import Action, Danger
+from backends.change.predict.tasks import node_changed
+from backends.model import Attachment, Container, Mode, RestartPolicy
 from tests.unit.change.planned import planned, undo_line
 from tests.unit.change.world import by_id, managers, node, task, world
 
@@ -158,6 +159,25 @@ def test_a_drain_of_the_last_fitting_node_says_that_tasks_would_wait() -> None:
     assert moved.to == ()
     assert "label disk=ssd" in moved.waits
     assert moved.pause == "it is down until a node can take it"
+
+
+@pytest.mark.parametrize(
+    ("fields", "desired", "moves"),
+    [
+        ({}, "ready", True),
+        ({"mode": Mode.REPLICATED_JOB}, "complete", True),
+        ({"restart": RestartPolicy(condition="none")}, "running", False),
+    ],
+)
+def test_a_drain_tells_what_its_prediction_says(fields: dict[str, object], desired: str, moves: bool) -> None:
+    web = msgspec.structs.replace(world().services["s-web"], **fields)
+    snapshot = replace(world(), services=by_id(web), tasks=by_id(task("t1", "s-web", 1, "w1", desired_state=desired)))
+    drained = msgspec.structs.replace(snapshot.nodes["w1"], availability="drain")
+    (effect,) = node_changed(drained, snapshot)
+    told = drain([drained], snapshot)
+    assert effect.action is (Action.MOVE if moves else Action.STOP)
+    assert [(len(moved.tasks), moved.stays) for moved in told.moved] == [(1, not moves)]
+    assert ("starts it on other nodes" if moves else "never restart only stops") in told.sentence
 
 
 def test_a_drain_minds_room_for_memory() -> None:
