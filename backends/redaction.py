@@ -34,16 +34,57 @@ _PUBLIC_PREFIXES = ("net.", "kernel.", "node.labels.", "engine.labels.")
 _PUBLIC_OPTION = re.compile(r"^--(?:no|with|skip|secret)-(?!key)|-(?:stdin|file|path|dir|timeout|connections)$")
 #: Names that count before a colon. Sentences have colons too, so ``secret: not found`` is not among them.
 _FIELD_NAME = re.compile(
-    r"(?:password|passwd|passphrase|authorization|cookie|apikey|[_.-](?:pass|pwd|token|secret|key))$", re.IGNORECASE
+    r"(?:password|passwd|passphrase|authorization|cookie|apikey|[_.-](?:pass|pwd?|token|secret|key|auth))$"
+    r"|(?-i:(?:^|\.)[A-Z0-9_]++|[a-z](?:Pass|Token|Secret|Key))$",
+    re.IGNORECASE,
 )
+#: Further names that count as the key of an indented line.
+_YAML_KEYS = frozenset({"pass", "pwd", "token", "secret", "key", "psk", "salt", "credentials"})
 #: Short options that take a password, by program. Those of ``_ATTACHED`` take it without a space: ``-psecret``.
-_ATTACHED = ("mysql", "mysqladmin", "mysqldump", "mariadb", "mariadb-admin", "mariadb-dump")
+_ATTACHED = re.compile(r"mysql(?:admin|dump|check|import|show|pump|binlog|sh|_upgrade)?|mariadb(?:-[a-z]++)?|7za?")
 _SHORT_OPTIONS = {
-    **dict.fromkeys(("redis-cli", "valkey-cli"), ("-a",)),
-    **dict.fromkeys(("mongo", "mongosh", "mongodump", "sshpass"), ("-p",)),
-    **dict.fromkeys(("sqlcmd", "mosquitto_pub", "mosquitto_sub"), ("-P",)),
-    "curl": ("-u", "--user", "-U", "--proxy-user"),
+    program: options.split()
+    for options, programs in {
+        "-a": "redis-cli valkey-cli keydb-cli redis-benchmark",
+        "-p": "mongo mongosh mongodump mongorestore mongoexport mongoimport mongostat mongotop mongofiles sshpass cqlsh"
+        " rabbitmqadmin cypher-shell couchbase-cli cbq beeline",
+        "-P": "sqlcmd bcp tsql mosquitto_pub mosquitto_sub mosquitto_rr mosquitto_ctrl ipmitool",
+        "-w": "ldapsearch ldapwhoami ldapadd ldapmodify ldapdelete ldapcompare ldapmodrdn",
+        "-w -s -a": "ldappasswd",
+        "-s": "slappasswd",
+        "-p -t": "influx",
+        "-c -A -X": "snmpget snmpwalk snmpstatus",
+        "-U --user": "smbclient rpcclient smbget",
+        "-u --user -U --proxy-user --oauth2-bearer -b": "curl",
+        "-u --user": "lftp etcdctl",
+    }.items()
+    for program in programs.split()
 }
+#: Long options with one dash, as Go programs have them: not ``-p`` with a value.
+_WHOLE_OPTION = re.compile(r"""-(?:password(?=[\s="']|\Z)|port\b|precision\b)""")
+#: Options of curl that take no value, so that another may follow in the same word: ``-fsu``.
+_CURL_SWITCHES = re.compile(r"-[0-46BGIJLNORSZafgijklnpqsv]++(?=[uUb])")
+#: Programs with harmless options of the same letters. Where one begins a command, the command before it has ended.
+_OTHER_PROGRAMS = re.compile(
+    r"mkdir|cp|ssh|scp|sftp|rsync|nc|netstat|ss|ps|grep|tar|ls|wc|head|cut|sort|test|sh|bash|docker|psql|pg_isready"
+)
+_SEPARATORS = (";", "&", "|", "\n")
+#: Options whose value is no program, although it is often named after one.
+_NAME_OPTIONS = ("--name", "--network", "--hostname")
+#: Values of docker's ``-p``.
+_PORT_MAPPING = re.compile(r"(?:[\d.]{7,15}:)?[\d-]{1,11}:[\d-]{1,11}(?:/\w{3,4})?|(?:published|target|mode)=[\w=,-]++")
+#: Words of a command line after which a password stands without an option.
+_ARGUMENT = r"[^\s;&|]{1,256}+ ++"
+_HASH_OPTIONS = r"(?:-\w{1,8}+ ++|(?:(?<=C )|(?<=-r ))\d++ ++){0,4}+"
+_BEFORE_ARGUMENT = (
+    rf"\b(?:(?:add_user|change_password|authenticate_user) ++{_ARGUMENT}"
+    rf"|mc ++(?:alias ++set|config ++host ++add) ++(?:{_ARGUMENT}){{3}}"
+    rf"|htpasswd ++-(?=\w{{0,8}}b)(?=\w{{0,8}}n)\w++ ++{_HASH_OPTIONS}{_ARGUMENT}"
+    rf"|(?:htpasswd|mosquitto_passwd) ++(?:-c ++)?-(?=\w{{0,8}}b)\w++ ++{_HASH_OPTIONS}(?:{_ARGUMENT}){{2}}"
+    rf"|(?:mysqladmin|mariadb-admin) ++(?:{_ARGUMENT}){{0,6}}password ++|(?:redis|valkey)-cli ++(?i:auth) ++)"
+)
+#: Words that such a match may span.
+_MAX_WORDS_BEFORE = 8
 #: Programs whose ``login`` takes ``-p``, and their commands after which ``login`` is a name and ``-p`` a port.
 _LOGIN_CLIENTS = ("docker", "podman", "nerdctl", "buildah", "skopeo", "helm", "oras", "crane", "az", "cf", "oc")
 _OTHER_COMMANDS = ("run", "create", "update", "exec", "build", "compose", "service")
@@ -62,15 +103,34 @@ _PROSE = frozenset({"is", "and", "or", "needs", "requires", "must", "cannot"})
 _SECRETS_FOLDER = re.compile(r"/run/secrets/[\w.-]+")
 
 _NAME = re.compile(r"[\w.-]+")
-_ASSIGNMENT = re.compile(r"=| ++= *+")
-_QUOTED_KEY = re.compile(r"""\\*+["']\s*+(?::|=>?)\s*+""")
+_ASSIGNMENT = re.compile(r"""[ \t]*+(?:=>|:=)[ \t]*+|=(?:[ \t]++(?=["']))?|[ \t]++=[ \t]*+""")
+#: A quote, also as a shell writes it within quotes.
+_QUOTE = r"""(?:'"'"'|'\\''|\\*+["'])"""
+#: After a quoted name: ``": ``, ``'] = ``, and the ``" value=`` of XML and ``", "value": `` of JSON.
+_QUOTED_KEY = re.compile(rf"{_QUOTE}(?:,?\s++|,)(?:value|{_QUOTE}value{_QUOTE})[:=]\s*+|{_QUOTE}\]?\s*+(?::|=>?)\s*+")
+#: ``key="Name" value="…"``: the name decides.
+_KEY_ATTRIBUTE = re.compile(rf"key={_QUOTE}[\w.:-]++{_QUOTE}\s++value=", re.IGNORECASE)
+#: Around the first argument of a call: ``define('NAME', 'value')``.
+_CALL_START = re.compile(rf"\( ?{_QUOTE}\Z")
+_NEXT_ARGUMENT = re.compile(rf"{_QUOTE},\s*+(?={_QUOTE})")
+#: After the name of an XML element, or a name that a ``value`` element follows.
+_XML_TEXT = re.compile(
+    r"(?:</\w++>\s*+<value|(?: [^<>]{0,256}+)?)>(?:<!\[CDATA\[(?P<data>.*?)(?:\]\]>|\Z)|(?P<text>[^<]*+)(?=</))",
+    re.DOTALL,
+)
+#: Before the first word of a line; ``item`` is the dash of a YAML list.
+_LINE_START = re.compile(r"[ \t]*+(?P<item>- ++)?")
+#: Directives of configuration files that a password follows after a space.
+_DIRECTIVES = ("requirepass", "masterauth", "auth_pass", "rootpw", "bindpw")
 _COLON = re.compile(r":[ \t]++")
+#: HTTP headers, which need no space after the colon.
+_HEADER = re.compile(r"(?:x-[\w-]++|private-token|api-?key):(?![\s/])|[\w-]*authorization:(?=[a-z]++ )", re.IGNORECASE)
 #: Between an option and its value, in a command line or in a JSON list.
 _SPACE = re.compile(r"""(?:\\*+["'],\s*+|["']?(?:\s|\\\n)++)(?!--)""")
-_SCHEME = re.compile(r"(?:Bearer|Basic|Token) ++", re.IGNORECASE)
+_SCHEME = re.compile(r"(?:Bearer|Basic|Token|ApiKey|Splunk|Negotiate|NTLM) ++", re.IGNORECASE)
 #: A quoted value; one that is never closed takes the rest of the text.
 _QUOTED = re.compile(
-    r"""(?P<quote>\\++["'])(?P<escaped>.*?)(?:(?P=quote)|\Z)"""
+    r"""(?P<quote>\\++["']|'"'"'|'\\'')(?P<escaped>.*?)(?:(?P=quote)|\Z)"""
     r"""|"(?P<double>(?:[^"\\]|\\.?)*+)"?|'(?P<single>(?:'"'"'|'\\''|[^'])*+)'?|\[(?P<list>[^\]]*+)\]?""",
     re.DOTALL,
 )
@@ -86,15 +146,30 @@ _OPTION_WITH_EQUALS = re.compile(r"-[\w-]++=")
 _LOOK_BACK = 256
 #: A field within one argument, by the quote that ends the argument. It may have spaces.
 _FIELD = {quote: re.compile(rf"(?:(?![,;&] ?[\w.-][\w. -]{{0,64}}=| -)[^\n{quote}])*+") for quote in ("", "'", '"')}
-_REST_OF_LINE = re.compile(r"[^\n]*+")
 _WORD_WITH_AT = re.compile(r"(?<!\S)[^\s@]*+@\S*+")
 _USER = re.compile(r"[^/:]*+:")
-_BARE_LOGIN = re.compile(r"""(?<![^="'(])(?!mailto:)([\w.-]++:)[^\s"',]{1,256}(?=@(?!sha\d{3}:)[\w\[])""")
+#: ``user:password@host`` without a scheme; Go's MySQL driver also takes ``@(host)`` and ``@/database``.
+_BARE_LOGIN = re.compile(
+    r"""(?<![^="'(,])(?!mailto:|jdbc:)([\w.-]++:)[^\s"']{1,256}(?=@(?!sha\d{3}:)[\w\[(/$])"""
+    r"""|(?<=:)((?:thin|oci):[\w.-]++/)[^\s']{1,256}(?=@)"""
+)
 #: Secrets that are known by their form; the first group stays.
 _BY_FORM = (
     re.compile(r"()SWM(?:TKN|KEY)-[\w-]++"),
     re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
     re.compile(r"(\bBearer )[\w.~+/=-]++"),
+    re.compile(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
+    re.compile(r"(/hooks\.slack\.com/services/|/discord\.com/api/webhooks/)[\w/-]++"),
+    re.compile(
+        r"""(\becho ++(?:-n ++)?["']?)[^|\n]{1,256}?(?=["']? *\| *"""
+        r"""(?:chpasswd|[^|\n]{0,256}--password-stdin))"""
+    ),
+)
+#: What a password follows: the words of a command, and SQL.
+_BEFORE_SECRET = re.compile(
+    rf"{_BEFORE_ARGUMENT}"
+    rf"|(?i:\bidentified ++(?:with ++\w++ ++)?by ++|\b(?:with|encrypted|login) ++password ++)(?={_QUOTE})"
+    rf"|\bPASSWORD[ (](?={_QUOTE})"
 )
 
 #: Fields of the Engine API that are secret as a whole, that hold a command, and whose keys are chosen by users.
@@ -120,11 +195,8 @@ def redacted_text(text: str, *, is_argument: bool = False) -> str:
         text = pattern.sub(rf"\1{HIDDEN}", text)
     if "@" in text:
         text = _WORD_WITH_AT.sub(_without_login, text)
-    parts, position = [], 0
-    for start, end in _secret_spans(text, is_argument):
-        parts += [text[position:start], HIDDEN]
-        position = end
-    return "".join((*parts, text[position:]))
+    text = _hidden(text, _positional_spans(text))
+    return _hidden(text, _secret_spans(text, is_argument))
 
 
 def redacted_value(name: str, value: str) -> str:
@@ -139,41 +211,67 @@ def redacted_word(word: str) -> str:
     option = _OPTION_WITH_EQUALS.match(word)
     for start in (0, option.end()) if option else (0,):
         name, equals, value = word[start:].partition("=")
-        if equals and is_secret_name(name) and not re.search(r"""[\s,"'?@]""", name):
+        if equals and is_secret_name(name) and not re.search(r"""[\s,"'?@<>]""", name):
             return f"{word[:start]}{name}={redacted_value(name, value)}"
     return redacted_text(word, is_argument=True)
 
 
 def redacted_words(words: Iterable[str]) -> list[str]:
     """Redacts an argument list, including the word that follows ``--password`` and the like."""
-    options, result, hide = _Options(), [], False
+    options, result, hide = _Options(), list[str](), False
     for word in words:
-        if hide and not word.startswith("--"):
+        before = "".join(f"{earlier[-_LOOK_BACK:]} " for earlier in result[-_MAX_WORDS_BEFORE:])
+        hide = hide or any(match.end() == len(before) for match in _BEFORE_SECRET.finditer(before))
+        if hide and not word.startswith("--") and not _is_port_mapping(result[-1], word):
             result.append(HIDDEN)
             hide = False
             continue
-        result.append(f"{option}{HIDDEN}" if (option := options.attached(word)) else redacted_word(word))
+        option = options.attached(word)
+        is_secret = option and not _is_port_mapping(option, word[len(option) :])
+        result.append(f"{option}{HIDDEN}" if is_secret else redacted_word(word))
         hide = bool(_NAME.fullmatch(word)) and options.takes_secret(word)
-        options.note(word)
+        options.note(word, before.rstrip(" ").endswith(_SEPARATORS))
     return result
 
 
 def redacted_body(body: Any, field: str = "") -> Any:
     """Redacts JSON of the Engine API; ``field`` is the key that it stands under."""
+    if isinstance(body, Mapping):
+        return {key: _redacted_member(body, key, field) for key in body}
     if field in _SECRET_FIELDS and body:
         return HIDDEN
-    if isinstance(body, Mapping):
-        return {
-            key: redacted_value(key, value)
-            if field in _MAP_FIELDS and isinstance(value, str)
-            else redacted_body(value, key)
-            for key, value in body.items()
-        }
     if isinstance(body, list | tuple):
-        if field in _COMMAND_FIELDS and all(isinstance(word, str) for word in body):
+        if field in _COMMAND_FIELDS and _is_words(body):
             return redacted_words(body)
         return [redacted_body(member) for member in body]
     return redacted_text(body) if isinstance(body, str) else body
+
+
+def _redacted_member(parent: Mapping[str, Any], key: str, field: str) -> Any:
+    value = parent[key]
+    if field in _MAP_FIELDS and isinstance(value, str):
+        return redacted_value(key, value)
+    if key in ("Args", "Cmd") and _is_words(value):  # their program is in another field
+        program = parent.get("Command") or parent.get("Entrypoint") or [parent.get("Path", "")]
+        if _is_words(program):
+            return redacted_words([*program, *value])[len(program) :]
+    return redacted_body(value, key)
+
+
+def _is_words(value: Any) -> bool:
+    return isinstance(value, list | tuple) and all(isinstance(word, str) for word in value)
+
+
+def _is_port_mapping(option: str, value: str) -> bool:
+    return option == "-p" and bool(_PORT_MAPPING.fullmatch(value))
+
+
+def _hidden(text: str, spans: Iterable[tuple[int, int]]) -> str:
+    parts, position = [], 0
+    for start, end in spans:
+        parts += [text[position:start], HIDDEN]
+        position = end
+    return "".join((*parts, text[position:]))
 
 
 class _Options:
@@ -183,11 +281,17 @@ class _Options:
         self._short: set[str] = set()
         self._attached: set[str] = set()
         self._may_log_in = False
+        self._program = self._previous = ""
 
-    def note(self, word: str) -> None:
-        program = word.rpartition("/")[2]
-        self._short.update(_SHORT_OPTIONS.get(program, ()))
-        if program in _ATTACHED:
+    def note(self, word: str, begins_command: bool) -> None:
+        program = "" if self._previous in _NAME_OPTIONS else word.rpartition("/")[2]
+        self._previous = word
+        if (begins_command or self._program == "sshpass") and _OTHER_PROGRAMS.fullmatch(program):
+            self._short, self._attached, self._program = set(), set(), ""
+        if program in _SHORT_OPTIONS:
+            self._short.update(_SHORT_OPTIONS[program])
+            self._program = program
+        if _ATTACHED.fullmatch(program):
             self._attached.add("-p")
         if word == "login" and self._may_log_in:
             self._short.add("-p")
@@ -195,14 +299,33 @@ class _Options:
 
     def attached(self, word: str) -> str:
         """Returns the option that a word begins with, if a secret is attached to it: ``-psecret``, ``--user=a:b``."""
+        if _WHOLE_OPTION.match(word):
+            return ""
+        alone = self._without_switches(word)
         for option in (*self._short, *self._attached):
             prefix = f"{option}=" if option.startswith("--") else option
-            if word.startswith(prefix) and word[len(prefix) : len(prefix) + 1].strip():
-                return prefix
+            if alone.startswith(prefix) and alone[len(prefix) : len(prefix) + 1].strip():
+                return word[: len(word) - len(alone) + len(prefix)]
         return ""
 
     def takes_secret(self, word: str) -> bool:
-        return word in self._short or (word[0] == "-" and is_secret_name(word) and not _PUBLIC_OPTION.search(word))
+        return self._without_switches(word) in self._short or (
+            word[0] == "-" and is_secret_name(word) and not _PUBLIC_OPTION.search(word)
+        )
+
+    def _without_switches(self, word: str) -> str:
+        switches = _CURL_SWITCHES.match(word) if "--proxy-user" in self._short else None
+        return f"-{word[switches.end() :]}" if switches else word
+
+
+def _positional_spans(text: str) -> Iterator[tuple[int, int]]:
+    """Yields start and end of the passwords that are known by the words before them."""
+    position = 0
+    while before := _BEFORE_SECRET.search(text, position):
+        start, end = _value_at(text, before.end())
+        position = max(end, before.end())
+        if start < end:
+            yield start, end
 
 
 def _service_options(text: str) -> Iterator[int]:
@@ -228,33 +351,62 @@ def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
             position = end
             if text[start:end].rstrip(".") != HIDDEN and not _SECRETS_FOLDER.fullmatch(text, start, end):
                 yield start, end
-        options.note(f"/{name[0]}" if text.endswith("/", 0, name.start()) else name[0])
+        before = text[max(name.start() - 8, 0) : name.start()]
+        options.note(f"/{name[0]}" if before.endswith("/") else name[0], before.rstrip(" ").endswith(_SEPARATORS))
 
 
 def _value_of(name: re.Match[str], options: _Options, begins_argument: bool) -> tuple[int, int]:
     """Returns the span of the secret that a name introduces; an empty one if there is none."""
     text, word, (start, end) = name.string, name[0], name.span()
-    before = text[start - 1 : start]
     option = options.attached(text[start : end + 2]) if word[0] == "-" else ""
     if option and not (option == word and _SPACE.match(text, end)):
-        return _value_at(text, start + len(option))
-    if is_secret_name(word):
-        if separator := _ASSIGNMENT.match(text, end):
-            return _assigned_value(text, start, separator.end(), begins_argument)
-        if separator := _QUOTED_KEY.match(text, end):
-            return (0, 0) if text.startswith("{", separator.end()) else _value_at(text, separator.end())
-        if (separator := _COLON.match(text, end)) and _FIELD_NAME.search(word):
-            if before in ("'", '"'):
-                return separator.end(), _value_at(text, start - 1)[1]
-            value = (_SCHEME.match(text, separator.end()) or separator).end()
-            begins_line = text[max(start - 2, 0) : start] in ("", "  ") or before == "\n"
-            if begins_line and not text.startswith(HIDDEN, value):  # YAML, or a header
-                return (_REST_OF_LINE.match(text, value) or separator).span()
-            return _value_at(text, value)
+        first, last = _value_at(text, start + len(option))
+        return (0, 0) if _is_port_mapping(option, text[first:last]) else (first, last)
+    if is_secret_name(word) and (span := _named_value(name, begins_argument)):
+        return span
     if options.takes_secret(word) and (separator := _SPACE.match(text, end)):
         first, last = _value_at(text, separator.end())
-        return (0, 0) if text[first:last] in _PROSE else (first, last)
+        return (0, 0) if text[first:last] in _PROSE or _is_port_mapping(word, text[first:last]) else (first, last)
     return 0, 0
+
+
+def _named_value(name: re.Match[str], begins_argument: bool) -> tuple[int, int] | None:
+    """Returns the span of the value that a secret name is given in a shell, a header or a configuration file."""
+    text, word, (start, end) = name.string, name[0], name.span()
+    if _KEY_ATTRIBUTE.match(text, start):
+        return None
+    before, look_back = text[start - 1 : start], max(start - _LOOK_BACK, 0)
+    line = _LINE_START.fullmatch(text, max(text.rfind("\n", look_back, start) + 1, look_back), start)
+    if separator := _ASSIGNMENT.match(text, end):
+        value = separator.end()
+        if line and (line["item"] or separator[0] != "=") and not text.startswith(("'", '"', "\\", HIDDEN), value):
+            return _rest_of_line(text, value)  # an item in YAML, or INI
+        if line and start and text.startswith(" ", value):
+            return _rest_of_line(text, value + 1)
+        return _assigned_value(text, start, value, begins_argument)
+    if separator := _QUOTED_KEY.match(text, end):
+        return (0, 0) if text.startswith("{", separator.end()) else _value_at(text, separator.end())
+    if (separator := _NEXT_ARGUMENT.match(text, end)) and _CALL_START.search(text, max(start - 8, 0), start):
+        return _value_at(text, separator.end())
+    if before in ("<", ">") and (element := _XML_TEXT.match(text, end)):
+        return element.span(element.lastgroup or 0)
+    is_field = _FIELD_NAME.search(word) or (line and line[0] and word in _YAML_KEYS)
+    if separator := (is_field and _COLON.match(text, end)) or _HEADER.match(text, start):
+        if before in ("'", '"'):
+            return separator.end(), _value_at(text, start - 1)[1]
+        value = (_SCHEME.match(text, separator.end()) or separator).end()
+        if (line or text.endswith("  ", 0, start)) and not text.startswith(HIDDEN, value):  # YAML, or a header
+            return _rest_of_line(text, value)
+        return _value_at(text, value)
+    if word in _DIRECTIVES and text.startswith(" ", end):
+        first, last = _value_at(text, end + 1)
+        return None if text[first:last] in _PROSE else (first, last)
+    return None
+
+
+def _rest_of_line(text: str, start: int) -> tuple[int, int]:
+    end = text.find("\n", start)
+    return start, len(text) if end < 0 else end
 
 
 def _assigned_value(text: str, name: int, start: int, begins_argument: bool) -> tuple[int, int]:
@@ -294,5 +446,5 @@ def _without_login(word: re.Match[str]) -> str:
             parts[index] = f"{user[0]}{HIDDEN}{part[len(login) :]}"
         elif at and host and "/" not in login and parts[index - 1].endswith(("http", "https")):  # a token as the user
             parts[index] = f"{HIDDEN}{part[len(login) :]}"
-    parts[0] = _BARE_LOGIN.sub(rf"\1{HIDDEN}", parts[0])
+    parts[0] = _BARE_LOGIN.sub(rf"\1\2{HIDDEN}", parts[0])
     return "://".join(parts)

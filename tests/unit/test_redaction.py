@@ -18,7 +18,7 @@ from backends.change.request import Request
 from backends.change.steps import ApiCall
 from backends.change.verbs import verb_of
 from backends.faults.fault import Cause, Fault
-from backends.redaction import redacted_text, redacted_word, redacted_words
+from backends.redaction import redacted_body, redacted_text, redacted_word, redacted_words
 from backends.trace.report import Hop, Result
 from tui.actions.line.history import worth_keeping
 from tui.logfile import LogFile
@@ -52,6 +52,34 @@ PLACES = [
     ("HTTP_PROXY=bob:{}@proxy:3128", "/@:+!="),
     ("https://{}@example.org/repo.git", "_-"),
     ("https://example.org/?a=1&access_token={}&b=2", "%-_"),
+    ("DATA_SOURCE_NAME=exporter:{}@(db:3306)/", "/@:+!=,"),
+    ("SOURCE=exporter:{}@/shop", "/@:+!="),
+    ("jdbc:oracle:thin:scott/{}@db:1521/x", "/:+!"),
+    ("sqlplus -s scott/{}@db", "/:+!"),
+    ("gitlab_rails['smtp_password'] = '{}'", " /@,;&=:"),
+    ("external_url 'http://a'; gitlab_rails['db_password']=\"{}\"; a['b'] = 1", " /@,;&=:"),
+    ("$cfg['Servers'][1]['password'] = '{}';", " /@,;&=:"),
+    ("define( 'DB_PASSWORD', '{}' );", " /@,;&=:"),
+    ("$db = ['user' => 'u', 'password' => '{}'];", " /@,;&=:"),
+    ("connect(:password => '{}')", " /@,;&=:"),
+    ("[db]\npassword\t=\t{}\nuser = u", " /@,;&=:"),
+    ("[db]\npassword= {}\nuser= u", " /@,;&=:"),
+    ("<user><password>{}</password></user>", " /@,;&=:"),
+    ('<password plain="1"><![CDATA[{}]]></password>', " /<,;&=:"),
+    ('<add key="DbPassword" value="{}"/>', " /@,;&=:"),
+    ("<name>db.password</name> <value>{}</value>", " /@,;&=:"),
+    ('[{{"name": "DB_PASSWORD", "value": "{}"}}]', " /@,;&=:"),
+    ("environment:\n  - DB_PASSWORD={}\n  - A=1", " /@,;&=:"),
+    ("environment:\n  SECRET_KEY_BASE: {}", " /@,;&=:"),
+    ("auth:\n  token: {}", " /@,;&=:"),
+    ("port 6379\nrequirepass {}", "/@+="),
+    ("CREATE USER a IDENTIFIED BY '{}';", " /@,;&=:"),
+    ("alter role a with password '{}';", " /@,;&=:"),
+    ("curl -H X-Api-Key:{} localhost", "/+="),
+    ("curl -H 'Authorization:Basic {}' localhost", "/+="),
+    ("wget '--header=Authorization: ApiKey {}' localhost", "/+="),
+    ("echo '{}' | docker login -u bob --password-stdin", " /@+="),
+    ("NOTIFY=https://hooks.slack.com/services/T0/{}", "/"),
     ("join with SWMTKN-1-{} now", "-"),
     ("CERT=-----BEGIN RSA PRIVATE KEY-----\n{}\n-----END RSA PRIVATE KEY-----", "\n/+="),
 ]
@@ -112,10 +140,74 @@ def test_the_text_around_a_secret_stays(text: str, expected: str) -> None:
         "secret not found: db; invalid join token: too short; --token is required",
         "mkdir -p data; mysql -p",
         "DB_PASSWORD: *** → ***.",
+        "docker run -p 80:80 img",
+        "docker run --name mongo -p 27017 -v mongo:/data img",
+        "docker service create -l app=influx -v mysql:/a -p 8086:8086 -p3306:3306 -p published=1,target=2 img",
+        "mongosh --eval 1 && mkdir -p /data; ssh -p 22 host",
+        "sshpass -e ssh -p 22 host",
+        "curl -fsS -w %{http_code} -ojunk localhost | sort -u -k 1",
+        "redis-cli -p 6379 ping | grep -w PONG",
+        "mosquitto_sub -p 1883 -t a",
+        "influx -port 8086",
+        "docker run -v db_password:/a authorization:1.2",
+        "usage: login <password> [<token>] <a></a>",
+        "    secrets: [db_password]",
     ],
 )
 def test_text_without_secrets_stays(text: str) -> None:
     assert redacted_text(text) == text
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "curl -fsu {} localhost",
+        "curl -sSLku{} localhost",
+        "cqlsh -u cassandra -p {} -e 'describe keyspaces'",
+        "ldapsearch -x -D cn=admin -w {} -b dc=a",
+        "mongosh -u docker --eval 'a; b' -p {}",
+        "mongorestore -p {}",
+        "keydb-cli -p 6379 -a {} ping",
+        "/opt/bin/sqlcmd -U sa -P {}",
+        "sshpass -p {} ssh -p 22 host",
+        "mosquitto_sub -p 1883 -P {}",
+        "rabbitmqadmin -u a -p {} list queues",
+        "rabbitmqctl add_user bob {}",
+        "influx -username a -password {} -execute 'show databases'",
+        "influx ping -t {}",
+        "cypher-shell -u neo4j -p {} 'RETURN 1'",
+        "smbclient -L host -U {}",
+        "mysqlcheck -p{} shop",
+        "mysqladmin -u root password {}",
+        "mc alias set local http://minio:9000 admin {}",
+        "htpasswd -Bbn bob {}",
+        "htpasswd -bnBC 10 bob {}",
+        "htpasswd -bc /etc/users bob {}",
+        "mosquitto_passwd -c -b /etc/users bob {}",
+    ],
+)
+def test_only_the_password_of_a_client_is_hidden(line: str) -> None:
+    command, expected = line.format("bob%hunter2"), line.format("***")
+    assert redacted_text(command) == expected
+    assert redacted_words(shlex.split(command)) == shlex.split(expected)
+    assert "hunter2" not in redacted_text(shlex.join(["service", "update", "--health-cmd", command, "web"]))
+
+
+@pytest.mark.parametrize("value", ["a['smtp_password'] = '{}'", "define('DB_PASSWORD', '{}');", "IDENTIFIED BY '{}'"])
+def test_quotes_within_the_quotes_of_a_shell_do_not_shield_a_secret(value: str) -> None:
+    word = f"CONFIG={value.format('LEAK LEAK')}"
+    for quoted in (shlex.quote(word), shlex.quote(word).replace("'\"'\"'", "'\\''"), f'"{word}"'):
+        result = redacted_text(f"service create -e {quoted} img")
+        assert "LEAK" not in result
+        assert result.endswith(" img")
+
+
+@pytest.mark.parametrize(
+    ("program", "field"),
+    [({"Path": "redis-cli"}, "Args"), ({"Command": ["redis-cli"]}, "Args"), ({"Entrypoint": ["redis-cli"]}, "Cmd")],
+)
+def test_arguments_are_redacted_with_their_program(program: dict[str, object], field: str) -> None:
+    assert redacted_body({**program, field: ["-a", "hunter2", "ping"]}) == {**program, field: ["-a", "***", "ping"]}
 
 
 def test_an_argument_is_hidden_as_a_whole() -> None:
@@ -146,6 +238,28 @@ def test_long_input_takes_linear_time() -> None:
     pieces = ["ab12", "a.", "a:", "://", "a://b:", "@", "=a:", "key=", "key=x'", "'key=", '"key":[', "key ", " ", "\\"]
     pieces += ["--key ", '"', "key:", "a-key: ", "\n", "SWMTKN", "-----BEGIN ", ",a", "'key='", "-key'", "a_"]
     pieces += ["service create ", "service create -e ", "A", "aB", "docker login -p", " '-e=key=", " 'a,key=b "]
+    pieces += [
+        "<key>",
+        "<key ",
+        "<key><![CDATA[",
+        "('key', ",
+        "'key'] ",
+        "echo ",
+        "echo a|",
+        "add_user ",
+        "curl -fs",
+        "x-key",
+    ]
+    pieces += [
+        "mysqladmin ",
+        "identified by '",
+        "\n- key=",
+        "'\"'\"'",
+        ":thin:a/",
+        "sqlplus -a ",
+        "htpasswd -b",
+        "key\t",
+    ]
     rng = random.Random(0)
     for piece in (*pieces, *("".join(rng.choices(pieces, k=3)) for _ in range(10))):
         text = f"key{piece * (25_000 if piece == 'ab12' else 30_000 // len(piece))}@"
