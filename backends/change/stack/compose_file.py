@@ -11,6 +11,7 @@ from pathlib import Path
 import yaml
 
 from backends.change.cli.flag_error import FilePlace, FlagError, meant
+from backends.redaction import HIDDEN, is_secret_name, redacted_text, redacted_value, redacted_words
 from backends.state.wording import listing
 
 #: Messages, and what their groups name: ``path`` is a dotted path, ``key`` and ``value`` stand below it, ``field`` is
@@ -35,6 +36,14 @@ _MESSAGES = (
 _VARIABLE = re.compile(r"\$(?:\$|(?P<bare>[_a-zA-Z]\w*)|\{(?P<name>[_a-zA-Z]\w*)(?P<more>[^}]*)\}?)")
 #: A variable that the file asks for, and what it says where that is missing.
 _REQUIRED = re.compile(r'required variable (\w+) is missing a value: ?(.*)"[;.] you may need to escape', re.IGNORECASE)
+#: The value that has a ``$`` which starts no variable, as Go quotes it.
+_BAD_DOLLAR = re.compile(
+    r'invalid interpolation format for (?P<path>\S+?):? "(?P<value>.*)"[;.] you may need', re.IGNORECASE
+)
+_ESCAPE_DOLLAR = "write $$ for a literal $, in quotes too"
+#: A key of a mapping, and one whose value is a block of the lines below it.
+_KEY = re.compile(r"""(?<![\w.-])([\w.-]++)["']?: """)
+_BLOCK_KEY = re.compile(r"""(?P<indent>[ -]*+)["']?(?P<name>[\w.-]++)["']?: ++[|>]""")
 #: Messages about a value that may have come out of variables.
 _OF_VALUE = re.compile(r"""invalid image reference|Does not match format|parsing its value|invalid size: ''""")
 #: Keys of a service, for the one that was meant.
@@ -66,8 +75,22 @@ class ComposeFile:
 
     def at(self, line: int, column: int = 0) -> FilePlace:
         """The place of a line, counted from 1."""
-        lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in self.text.splitlines())
+        shown = _without_secret_blocks(self.text.splitlines())
+        lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in shown)
         return FilePlace(self.path, max(1, min(line, len(lines))), min(column, _MAX_SHOWN), lines)
+
+
+def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
+    """Hides the lines below ``PASSWORD: |``, which do not look secret when they are shown one by one."""
+    block_indent: int | None = None
+    for line in lines:
+        indent = len(line) - len(line.lstrip())
+        if block_indent is not None and (indent > block_indent or not line.strip()):
+            yield line[:indent] + HIDDEN if line.strip() else line
+            continue
+        key = _BLOCK_KEY.match(line)
+        block_indent = len(key["indent"]) if key and is_secret_name(key["name"]) else None
+        yield line
 
 
 def explained(message: str, files: Sequence[ComposeFile]) -> FlagError:
@@ -82,12 +105,14 @@ def explained(message: str, files: Sequence[ComposeFile]) -> FlagError:
             # Its place is exact; the CLI's line may be one off.
             mark = error.problem_mark or error.context_mark
             if mark is not None and "yaml" in text:
-                return FlagError(
-                    _words(text), "compose-file", instead=_syntax(error, file), file=file.at(mark.line + 1, mark.column)
-                )
+                place = file.at(mark.line + 1, mark.column)
+                sentence, instead = _unquoted_secret(place) or (_words(text), _syntax(error, file))
+                return FlagError(sentence, "compose-file", instead=instead, file=place)
             continue
         except yaml.YAMLError:
             continue
+        if bad_dollar := _dollar_in_secret(text, root, file):
+            return bad_dollar
         for pattern in _MESSAGES:
             found = re.search(pattern, text)
             if found is None or root is None:
@@ -99,6 +124,53 @@ def explained(message: str, files: Sequence[ComposeFile]) -> FlagError:
             if "line" in named:
                 return FlagError(_words(text), "compose-file", file=file.at(int(named["line"])))
     return FlagError(_words(text), "compose-file", instead=_instead({}, text))
+
+
+def _unquoted_secret(place: FilePlace) -> tuple[str, str] | None:
+    """Message and fix for a syntax error within a secret, of which the CLI's message may repeat a part."""
+    line = place.text[place.line - 1] if place.text else ""
+    before = line[: place.column]
+    if redacted_text(f"{before}x").endswith("x"):
+        return None
+    keys = [key[1] for key in _KEY.finditer(redacted_text(f"{before}x"))]
+    subject = f"The value of {keys[-1]}" if keys else "This value"
+    if line.startswith("*", place.column):
+        return f"{subject} begins with *, but no anchor has that name", "put it in single quotes if it is no alias"
+    return f"{subject} is not valid YAML", "put it in single quotes"
+
+
+def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -> FlagError | None:
+    """The error for a stray ``$`` in a value with a secret: the CLI's message repeats the whole value."""
+    quoted = _BAD_DOLLAR.search(message)
+    if quoted is None or root is None or _REQUIRED.search(message):
+        return None
+    section, name = _follow(root, quoted["path"])
+    for key, node, shown in _values(section, name.value if isinstance(name.value, str) else ""):
+        if shown != node.value and "$" in _VARIABLE.sub(lambda use: "" if _is_complete(use) else "$", node.value):
+            sentence = f"The value of {key} has a $ that starts no variable"
+            return FlagError(sentence, "compose-file", instead=_ESCAPE_DOLLAR, file=file.place(node))
+    return None
+
+
+def _is_complete(use: re.Match[str]) -> bool:
+    return not use["name"] or (use[0].endswith("}") and use["more"][:1] in ("", ":", "-", "?"))
+
+
+def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.ScalarNode, str]]:
+    """Each value with its key, which in a list may be that of ``KEY=value``, and its text without secrets."""
+    if isinstance(node, yaml.ScalarNode):
+        yield key, node, redacted_value(key, node.value)
+    elif isinstance(node, yaml.MappingNode):
+        for name, value in node.value:
+            yield from _values(value, name.value if isinstance(name.value, str) else key)
+    elif node is not None:
+        words = [item.value if isinstance(item, yaml.ScalarNode) else "" for item in node.value]
+        for item, shown in zip(node.value, redacted_words(words), strict=True):
+            if isinstance(item, yaml.ScalarNode):
+                name = re.match(r"\w[\w.-]*+(?==)", shown)
+                yield name[0] if name else key, item, shown
+            else:
+                yield from _values(item, key)
 
 
 def without_variables(wrong: FlagError, environ: Mapping[str, str]) -> FlagError:
@@ -120,6 +192,7 @@ def _words(text: str) -> str:
     """The message without what its place says already."""
     text = re.sub(r"^(?:failed to parse \S+: |yaml: |line \d+: |decoding failed due to .*?: )+", "", text)
     text = re.sub(r"rpc error: code = \w+ desc = ", "", text)
+    text = re.sub(r"(cannot decode \S+) `.*`", r"\1", text)
     return re.sub(r'parsing "[^"]*"', "parsing its value", text)
 
 
@@ -207,13 +280,13 @@ def _each(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
                 yield from _each(value, path[1:])
 
 
-def _scalars(node: yaml.Node | None, *, keys: bool = True) -> Iterator[yaml.ScalarNode]:
+def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
     if isinstance(node, yaml.ScalarNode):
         yield node
     elif node is not None:
         for one in node.value:
-            for part in one[0 if keys else 1 :] if isinstance(one, tuple) else (one,):
-                yield from _scalars(part, keys=keys)
+            for part in one if isinstance(one, tuple) else (one,):
+                yield from _scalars(part)
 
 
 def silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
@@ -227,13 +300,30 @@ def silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str
 def _silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     root, lines = _root(file), file.text.splitlines()
     # Keys and comments have no variables; an alias is the same node again.
-    for node in dict.fromkeys(_scalars(root, keys=False)):
+    values: dict[yaml.ScalarNode, tuple[str, str]] = {}
+    for key, node, shown in _values(root) if "$" in file.text else ():
+        if node not in values or shown != node.value:
+            values[node] = key, shown
+    for node, (key, shown) in values.items():
         uses = {use["bare"] or use["name"]: use[0] for use in _VARIABLE.finditer(node.value) if not use["more"]}
+        visible = {use[0] for use in _VARIABLE.finditer(shown)}
+        has_warned = False
         for name, text in uses.items():
-            if name and name not in environ:
-                first, last = node.start_mark.line, node.end_mark.line
-                number = next((n for n, line in enumerate(lines[first : last + 1], first) if text in line), first)
+            if not name or name in environ:
+                continue
+            # Within a secret, what looks like a variable is often a part of the password.
+            is_whole = node.value in (f"${{{name}}}", f"{key}=${{{name}}}")
+            may_name = text in visible or name == key or is_whole or (text[1] == "{" and is_secret_name(name))
+            if has_warned and not may_name:
+                continue
+            first, last = node.start_mark.line, node.end_mark.line
+            number = next((n for n, line in enumerate(lines[first : last + 1], first) if text in line), first)
+            if may_name:
                 yield f"Line {number + 1}: {name} is not set, and becomes empty."
+            else:
+                has_warned = True
+                problem = f"a $ in {key} starts a variable that is not set, and becomes empty"
+                yield f"Line {number + 1}: {problem}; {_ESCAPE_DOLLAR}."
     for service, name, entry in _empty_variables(root):
         if environ.get(name):
             place = f"Line {entry.start_mark.line + 1}: {name} of {service}"

@@ -102,6 +102,68 @@ def test_silent_values_are_told() -> None:
     assert "en_GB" not in " ".join(told)
 
 
+def service_with(line: str) -> ComposeFile:
+    return ComposeFile("a.yaml", f"services:\n  db:\n    image: a\n    {line}\n")
+
+
+@pytest.mark.parametrize(
+    ("line", "key"),
+    [
+        ("environment: [DB_PASSWORD=Xy$LEAK]", "DB_PASSWORD"),
+        ("environment: {DB_PASSWORD: '$LEAK1$LEAK2'}", "DB_PASSWORD"),
+        ("environment: {DB_PASSWORD: 'a${LEAK}b'}", "DB_PASSWORD"),
+        ("environment: {A: &a x$LEAK, DB_PASSWORD: *a, B: *a}", "DB_PASSWORD"),
+        ("environment: {URL: 'pg://u:a$LEAK@db'}", "URL"),
+        ("labels: [a.basicauth.users=bob:$LEAK1$LEAK2]", "a.basicauth.users"),
+        ("command: [redis-server, --requirepass, a$LEAK]", "command"),
+        ("command: redis-server --requirepass a$LEAK", "command"),
+    ],
+)
+def test_a_dollar_in_a_secret_is_reported_by_its_key(line: str, key: str) -> None:
+    assert list(silent_values(service_with(line), {})) == [
+        f"Line 4: a $ in {key} starts a variable that is not set, and becomes empty; "
+        "write $$ for a literal $, in quotes too."
+    ]
+
+
+@pytest.mark.parametrize(
+    ("value", "name"),
+    [("TOKEN=${MINE}", "MINE"), ("TOKEN=$TOKEN", "TOKEN"), ("A=pg://u:${DB_PW}@db", "DB_PW"), ("A=pg://u:p@$DB", "DB")],
+)
+def test_a_variable_that_is_meant_as_one_is_named(value: str, name: str) -> None:
+    warnings = silent_values(service_with(f"environment: ['{value}']"), {})
+    assert list(warnings) == [f"Line 4: {name} is not set, and becomes empty."]
+
+
+@pytest.mark.parametrize(
+    ("value", "message", "sentence", "fix"),
+    [
+        ("*LEAK", "yaml: unknown anchor 'LEAK' referenced", "begins with *, but no anchor has that name", "quotes"),
+        ("@LEAK", "yaml: line 5: found character that cannot start any token", "is not valid YAML", "quotes"),
+        ("a: LEAK", "yaml: line 5: mapping values are not allowed in this context", "is not valid YAML", "quotes"),
+        (
+            "LEAK$!",
+            'invalid interpolation format for services.db.environment.DB_PW: "LEAK$!"; you may need to escape any $',
+            "has a $ that starts no variable",
+            "$$",
+        ),
+    ],
+)
+def test_an_error_in_a_secret_names_key_and_fix(value: str, message: str, sentence: str, fix: str) -> None:
+    error = explained(message, [service_with(f"environment:\n      DB_PW: {value}")])
+    assert (error.sentence, error.file and error.file.line) == (f"The value of DB_PW {sentence}", 5)
+    assert fix in error.instead
+
+
+def test_an_unknown_anchor_outside_secrets_is_named() -> None:
+    assert "'base'" in explained("yaml: unknown anchor 'base' referenced", [service_with("deploy: *base")]).sentence
+
+
+def test_the_lines_of_a_secret_block_are_hidden() -> None:
+    place = service_with("environment:\n      TLS_KEY: |\n        LEAK\n\n        LEAK\n      A: b").at(5)
+    assert [line.strip() for line in place.text[4:]] == ["TLS_KEY: |", "***", "", "***", "A: b"]
+
+
 def test_only_values_have_variables() -> None:
     file = ComposeFile("a.yaml", "x-a: {k$KEY: 1}  # $COMMENT\nx-b: |\n  one\n  # $VALUE\n")
     assert list(silent_values(file, {})) == ["Line 4: VALUE is not set, and becomes empty."]

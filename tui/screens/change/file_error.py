@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from backends.change.cli.flag_error import FilePlace, FlagError
+from backends.redaction import redacted_text
 from tui.look.symbols import sym
 from tui.screens.box import Button, Content
 from tui.screens.protocol import ScreenUi
@@ -41,7 +42,8 @@ class FileError(Content):
             if not at - _AROUND <= number <= at + _AROUND:
                 continue
             wrong = number == at
-            row = line((f"{number:4}  ", "err" if wrong else "muted"), (text.expandtabs(4), "strong" if wrong else ""))
+            shown = redacted_text(text).expandtabs(4)
+            row = line((f"{number:4}  ", "err" if wrong else "muted"), (shown, "strong" if wrong else ""))
             rows.append(cut_line(row, cells))
             if wrong:
                 rows += self._under(cells)
