@@ -226,6 +226,15 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     page_action("all.differing", "only differences", "Shows only lines that differ, or all.", "F", footer=3),
     page_action("yaml.json", "as json", "Switches between YAML and JSON.", "J", call="toggle-json", footer=2),
     page_action(
+        "yaml.secrets",
+        "copy with secrets",
+        "Copies the whole YAML or JSON, with its passwords and tokens in clear.",
+        "ctrl+y",
+        call="copy-with-secrets",
+        footer=11,
+        later=True,
+    ),
+    page_action(
         "page.next",
         "next hit",
         "Goes to the next hit of the search.",

@@ -7,8 +7,9 @@ from dataclasses import replace
 
 from backends.api import Json
 from backends.errors import BackendError
+from backends.redaction import redacted_body
 from tui.actions.objects import name_of
-from tui.details.raw import Raw, render
+from tui.details.raw import Raw, as_json, as_yaml, render
 from tui.frame import titles
 from tui.look.symbols import sym
 from tui.places import Place
@@ -19,7 +20,7 @@ from tui.text.span import Line, line
 
 
 class YamlPage(InspectPage):
-    """Its place's argument is ``json`` or ``yaml``."""
+    """Its place's argument is ``json`` or ``yaml``. It shows, copies and saves the document without its secrets."""
 
     def __init__(self, place: Place) -> None:
         super().__init__(place)
@@ -34,7 +35,7 @@ class YamlPage(InspectPage):
 
     def open(self, place: Place, moment: Moment) -> None:
         if (place.scope, place.argument) != (self.place.scope, self.place.argument):
-            self._raw, self._problem = Raw("", ()), ""
+            self._document, self._raw, self._problem = None, Raw("", ()), ""
         super().open(place, moment)
 
     def take(self, document: Json) -> None:
@@ -47,13 +48,18 @@ class YamlPage(InspectPage):
 
     def _write(self) -> None:
         if self._document is not None and self._moment is not None:
-            self._raw = render(self._document, self._moment.snapshot, self._moment.now, form=self._form)
+            self._raw = render(redacted_body(self._document), self._moment.snapshot, self._moment.now, form=self._form)
 
     def rows(self, moment: Moment, width: int) -> Sequence[Line]:
         waiting = line((self._problem, "err") if self._problem else (f"{sym('changing')} asking the engine", "chg"))
         return self._raw.lines or (waiting,)
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
+        if name == "copy-with-secrets":
+            if self._document is not None:
+                text = (as_json if self._form == "json" else as_yaml)(self._document)
+                self.ui.copy(text, f"the {self._form.upper()} with its secrets")
+            return True
         if name != "toggle-json":
             return super().act(name, arguments)
         self.place = replace(self.place, argument="json" if self._form == "yaml" else "yaml")
