@@ -47,7 +47,8 @@ async def copy_out(
     if entry.is_special:
         raise BackendError(f"{source} is {SPECIAL}, which is not copied.")
     progress.total = 0 if entry.is_folder else entry.size
-    name, contents = posixpath.basename(posixpath.normpath(source)), _means_contents(source)
+    name = posixpath.basename(posixpath.normpath(source))
+    contents = _means_contents(source) or not name  # the root has no name, however it is spelled
     try:
         place = place_for(name, target, is_folder=entry.is_folder, contents=contents)
         merge = contents and place.is_dir()

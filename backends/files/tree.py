@@ -154,7 +154,7 @@ def place_for(name: str, target: str, *, is_folder: bool, contents: bool = False
     if place.is_dir():
         if contents:
             return place
-        place /= name or "root"
+        place /= name
     elif not is_folder and target.endswith(("/", "/.")):
         raise NotFound(f"There is no folder {target} on this machine.", status=404)
     if not place.parent.is_dir():

@@ -176,6 +176,12 @@ async def test_the_old_file_survives_a_full_disk_and_nothing_is_left(bench: Benc
     bench.sh(f"rm -r /data/{name}")
 
 
+@pytest.mark.parametrize("source", ["/", "/etc/.."])
+async def test_the_root_is_copied_as_its_contents(bench: Bench, tmp_path: Path, source: str) -> None:
+    await bench.cp(f"copy-bare:{source}", str(tmp_path))
+    assert (tmp_path / "etc/hostname").is_file()
+
+
 @pytest.mark.parametrize("name", ["box", "stopped"])
 async def test_a_changed_owner_or_mode_is_reported(
     bench: Bench, tmp_path: Path, name: str, capsys: pytest.CaptureFixture[str]
