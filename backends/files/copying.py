@@ -98,8 +98,9 @@ async def copy_in(
         path = posixpath.join(path, name)
     elif not into and not is_folder and _means_folder(target):
         raise NotFound(f"There is no folder {target} in the container.", status=404)
-    if not archive or files.user:
-        uid, gid = await _ids_of(files, files.user) if archive else (0, 0)
+    # docker cp keeps the numeric owner of the source, although its manual says that root gets the files.
+    if archive and files.user:
+        uid, gid = await _ids_of(files, files.user)
         for item in items:
             item.header.uid, item.header.gid = uid, gid
     await put(files, path, items, progress, confirm, merge=merge)

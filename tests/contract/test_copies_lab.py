@@ -151,11 +151,13 @@ async def test_paths_mean_what_they_mean_to_docker_cp(bench: Bench, tmp_path: Pa
             except (BackendError, CommandError):
                 succeeded[who] = False
         assert succeeded["ours"] == succeeded["docker"], _CASES[number]
-    # THEN names, kinds, modes, links and contents are the same, and with -a the owners
+    # THEN names, kinds, modes, links and contents are the same, and the owners of what was copied in
     describe = (
         "find . -type d | sort; find . -type l | sort | xargs stat -c %N; find . -type f | sort | xargs grep .; "
         f"find . -type f | sort | xargs stat -c '%n %a %h'; stat -c %u:%g {len(_CASES) - 1}/new"
     )
+    if into:
+        describe += "; find . | sort | xargs stat -c '%n %u:%g'"
     ours, dockers = (at_target(f"cd {targets}/{who}; {describe}").splitlines() for who in ("ours", "docker"))
     assert ours == dockers
 
@@ -174,6 +176,22 @@ async def test_the_old_file_survives_a_full_disk_and_nothing_is_left(bench: Benc
     await asyncio.gather(*(bench.cp(str(tmp_path / letter), target) for letter in "ab"))
     assert bench.sh(state) in [f"db\n{letter * 300_000}" for letter in "ab"]
     bench.sh(f"rm -r /data/{name}")
+
+
+@pytest.mark.parametrize("name", ["hardened", "stopped"])
+async def test_copied_files_keep_their_owner_as_with_docker_cp(bench: Bench, tmp_path: Path, name: str) -> None:
+    # GIVEN a private file, folder and link of the container's user, whose folder there has another owner
+    shell(f"cd {tmp_path}; mkdir -m 700 dir; cd dir; echo k >key; chmod 600 key; ln -s key link; chown -hR 1000:7 .")
+    bench.sh("mkdir /data/ours /data/docker")
+    for source in ("dir", "dir/key"):
+        await bench.cp(f"{tmp_path}/{source}", f"copy-{name}:/data/ours")
+        bench.node.docker("cp", f"{tmp_path}/{source}", f"copy-{name}:/data/docker")
+    # THEN owners and modes are those that docker gives, the user can read them, and no staging folder is left
+    describe = "find . | sort | xargs stat -c '%n %u:%g %a'"
+    ours, dockers = (bench.sh(f"cd /data/{who}; {describe}") for who in ("ours", "docker"))
+    assert ours == dockers
+    assert bench.sh("cat /data/ours/key /data/ours/dir/link", "hardened") == "k\nk\n"
+    bench.sh("rm -r /data/ours /data/docker")
 
 
 @pytest.mark.parametrize("source", ["/", "/etc/.."])

@@ -88,7 +88,12 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     "cp": (
         ("--node", "", "NODE", "on this node; required where several have that name"),
         ("--follow-link", "-L", "", "if the source is a link, copy what it points to"),
-        ("--archive", "-a", "", "copied-in files belong to the container's user, or keep their owner if it has none"),
+        (
+            "--archive",
+            "-a",
+            "",
+            "copied-in files belong to the container's user, if it has one, instead of their owner",
+        ),
         ("--quiet", "-q", "", "print no progress and no summary"),
         ("--yes", "-y", "", "do not ask before a file is overwritten in place"),
         ("--confirm", "", "NAME", "the container's name as given, to overwrite files in a context marked production"),
