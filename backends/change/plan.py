@@ -17,6 +17,7 @@ from backends.change.network.subnets import Route
 from backends.change.predict import summary
 from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
 from backends.change.predict.inspector import EngineOf, Inspector
+from backends.change.predict.volume_options import with_kept_volumes
 from backends.change.predict.writes import predicted
 from backends.change.request import Request
 from backends.change.spec import Spec
@@ -144,7 +145,8 @@ async def plan(
     instead = verb_of(request).steps
     if instead is not None:
         compiled = replace(compiled, steps=instead(request, snapshot))
-    compiled = await predicted(compiled, Inspector(snapshot, lookup, engine_of))
+    inspector = Inspector(snapshot, lookup, engine_of)
+    compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
     return preview(request, snapshot, compiled, around=around)
 
 

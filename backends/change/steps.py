@@ -150,6 +150,8 @@ class Compiled:
     """Specs that are replaced, in the order of their writes."""
     unchanged: tuple[str, ...] = ()
     """IDs of services that need no write. They have to converge all the same."""
+    ignored: tuple[str, ...] = ()
+    """Existing objects to which Docker does not apply the requested settings: ``network shop_back``."""
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
@@ -188,11 +190,13 @@ class Recorder:
         self.steps: list[ApiCall] = []
         self.warnings: list[str] = []
         self.unchanged: list[str] = []
+        self.ignored: list[str] = []
         self._targets: list[SpecChange] = []
 
     def compiled(self, request: Request) -> Compiled:
         """Returns all that was noted for a request."""
-        return Compiled(request, tuple(self.steps), tuple(self.warnings), tuple(self._targets), tuple(self.unchanged))
+        steps, warnings, targets = tuple(self.steps), tuple(self.warnings), tuple(self._targets)
+        return Compiled(request, steps, warnings, targets, tuple(self.unchanged), tuple(self.ignored))
 
     @property
     def api_version(self) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -19,6 +20,14 @@ KEPT = 4
 #: Seconds that a replica must run to count as recovered after a failure: one that ends a moment after each start would
 #: else be healthy and failing in turns.
 SETTLING = 30.0
+#: A restart delay of this many seconds or more is a schedule: the task is meant to exit and to run again later.
+SCHEDULE_DELAY = 30.0
+#: A task that exits with 0 within this many seconds has not stayed up; after so many in a row its replica is in a loop.
+SHORT_RUN, LOOP_EXITS = 15.0, 3
+EXIT_LOOP_FIX = (
+    "Keep the command in the foreground; if it is meant to end, use --restart-condition on-failure, a job, "
+    f"or a --restart-delay of {SCHEDULE_DELAY:.0f}s or more."
+)
 
 
 class SlotHealth(Struct, frozen=True):
@@ -175,6 +184,10 @@ def service_health(
         story = _failures(slots, failed, at_least, nodes)
         reason = f"{count} {'runs' if running == 1 else 'run'}; {story}"
         return replace(base, word="failing", reason=reason, since=first)
+    if (loop := exit_loop(service, slots, nodes, now)) is not None:
+        reason = f"{count} {'runs' if running == 1 else 'run'}; {loop.reason}"
+        until = loop.until if until is None else min(loop.until, until)
+        return replace(base, word="failing", reason=reason, error=error or EXIT_LOOP_FIX, until=until)
     if running < wanted and waiting:
         return _pending(base, count, waiting)
     rollout = service.update.state if service.update else ""
@@ -197,6 +210,45 @@ def service_health(
         until = settles if until is None else min(settles, until)
         return replace(base, word="failing", reason=reason, since=first, until=until)
     return replace(base, reason=count if running == wanted else f"{running} run, {wanted} wanted")
+
+
+class ExitLoop(Struct, frozen=True):
+    """Replicas whose tasks exit with 0 soon after each start. Swarm restarts them for ever, and reports no error."""
+
+    reason: str
+    until: float
+    """Time at which the current tasks have outlived the loop."""
+
+
+def restarts_at_once(service: Service) -> bool:
+    """Tells whether the tasks of a service are meant to stay up: one that exits with 0 is replaced without a pause."""
+    return not service.is_job and service.restart.condition == "any" and service.restart.delay < SCHEDULE_DELAY
+
+
+def exit_loop(
+    service: Service, slots: Sequence[SlotHealth], nodes: Mapping[str, Node], now: float, short: float = SHORT_RUN
+) -> ExitLoop | None:
+    """Finds replicas whose last tasks all exited with 0 within ``short`` seconds, since the last rollout began."""
+    if not restarts_at_once(service):
+        return None
+    # Swarm creates the successor when a task ends, and starts it after the delay. Both times are the manager's.
+    cycle = service.restart.delay + short
+    start = (service.update.started or 0.0) if service.update is not None else 0.0
+    # A limit on attempts that is about to end the loop makes it a one-shot service.
+    needed = LOOP_EXITS + (service.restart.max_attempts == LOOP_EXITS)
+    looping, ends = [], []
+    for slot in slots:
+        if slot.current is None or not _meant(slot.current) or len(slot.past) < needed:
+            continue
+        exited = slot.past[:needed]
+        created = [task.created or 0.0 for task in (slot.current, *exited)]
+        quick = all(later - earlier < cycle for later, earlier in pairwise((now, *created)))
+        if quick and created[-1] >= start and all(task.state == "complete" for task in exited):
+            looping.append(slot)
+            ends.append(created[0] + cycle)
+    if not looping:
+        return None
+    return ExitLoop(f"{_who(looping, nodes)} exited with 0 soon after each of the last {needed} starts", min(ends))
 
 
 def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> bool:
@@ -224,10 +276,14 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 
 
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
-    """The newest task of each replica that exited with 0 and is not going to be restarted. Not for jobs."""
+    """The newest task of each replica that exited with 0 and is not going to be restarted, or only on a schedule. Not
+    for jobs."""
     always = service.restart.condition == "any"
-    if always and not service.restart.max_attempts:
+    if restarts_at_once(service) and not service.restart.max_attempts:
         return []
+    if always and not restarts_at_once(service):
+        # The next run waits for its time with the desired state ready, and then takes a moment to start.
+        tasks = [t for t in tasks if t.is_over or t.state in ("running", "pending")]
     newest = {(t.slot, "" if t.slot else t.node_id): t for t in sorted(tasks, key=lambda t: t.created or 0.0)}
     # Swarm sets the desired state and creates the successor in one transaction: without one, the attempts are used up.
     final = ("shutdown",) if always else ("shutdown", "running")
@@ -238,8 +294,12 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
 def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth:
     """Judges a service whose missing replicas have all completed."""
     reason = f"{min(done, base.wanted)} of {base.wanted} completed"
+    scheduled = any(slot.current is not None and slot.current.desired_state == "ready" for slot in base.slots)
+    if scheduled:
+        reason += f", to run again after {duration(service.restart.delay)}"
     if service.ports:  # a server that was stopped exits with 0, too
-        return replace(base, word="degraded", reason=f"{reason} and not restarted, although it publishes ports")
+        reason += "" if scheduled else " and not restarted"
+        return replace(base, word="degraded", reason=f"{reason}, although it publishes ports")
     if base.running:
         return replace(base, word="running", reason=f"{reason}, {base.running} running")
     return replace(base, word="complete", reason=reason)
@@ -295,15 +355,17 @@ def _failures(slots: Sequence[SlotHealth], failed: Sequence[Task], at_least: boo
     ids = {t.id for t in failed}
     bad = [s for s in slots if any(t is not None and t.id in ids for t in (s.current, *s.past))]
     number = f"at least {times(len(failed))}" if at_least else times(len(failed))
-    if bad and bad[0].slot:
-        names = listing([str(s.slot) for s in bad], most=6)
-        who = f"slot {names} has" if len(bad) == 1 else f"slots {names} have"
-    elif bad:
-        names = listing([nodes[s.node_id].name if s.node_id in nodes else s.node_id[:12] for s in bad])
-        who = f"on {names} it has"
-    else:
-        who = "it has"
-    return f"{who} failed {number} in {duration(FAILURE_WINDOW)}"
+    return f"{_who(bad, nodes)} failed {number} in {duration(FAILURE_WINDOW)}"
+
+
+def _who(slots: Sequence[SlotHealth], nodes: Mapping[str, Node]) -> str:
+    """``slots 1 and 2 have``, ``on worker-1 it has``."""
+    if not slots:
+        return "it has"
+    if slots[0].slot:
+        names = listing([str(s.slot) for s in slots], most=6)
+        return f"slot {names} has" if len(slots) == 1 else f"slots {names} have"
+    return f"on {listing([nodes[s.node_id].name if s.node_id in nodes else s.node_id[:12] for s in slots])} it has"
 
 
 def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, now: float) -> ServiceHealth:

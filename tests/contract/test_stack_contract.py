@@ -258,3 +258,29 @@ async def test_a_written_file_changes_nothing(tmp_path: Path) -> None:
                 ([], ()),
                 (["network edge_public"], ("that web is not called so on edge_public",)),
             )
+
+
+async def test_an_existing_network_and_volume_keep_their_settings(tmp_path: Path) -> None:
+    text = """services:
+  db: {image: "valkey:8", networks: [back], volumes: ["data:/data"]}
+networks: {back: {internal: false}}
+volumes: {data: {driver_opts: {o: size=1m}}}
+"""
+    async with _desk(tmp_path) as desk:
+        # GIVEN a stack and its volume, THEN the same file gives no warning
+        await desk.done(await desk.planned(line="docker volume create -o o=size=1m neu_data"))
+        await desk.done(await desk.planned(text=text))
+        same = (await desk.planned()).plan
+        assert (same.warned, same.sentence) == ((), "neu is as the file says; nothing changes.")
+        # WHEN the file changes both, THEN each deploy warns, also one that writes nothing
+        text = text.replace("false", 'true, driver_opts: {encrypted: ""}').replace("1m", "9m")
+        for writes in (1, 0):
+            prepared = await desk.planned(text=text)
+            network, volume, unknown = prepared.plan.warnings
+            assert unknown.startswith("Unknown: manager-2")  # the other simulated nodes are not connected
+            assert "it has internal false instead of true, no option encrypted." in network
+            assert 'it has option o "size=1m" instead of "size=9m".' in volume
+            assert len(prepared.compiled.writes) == writes
+            result = await desk.changer.follow(prepared, await desk.done(prepared), (), print)
+            assert "network neu_back and volume neu_data" in result.sentence
+            assert "as the file says" not in result.sentence + prepared.plan.sentence

@@ -93,6 +93,7 @@ class Stack:
         recorder = Recorder(engine)
         await deploy(request, recorder, Surroundings(environ={"PATH": PATH}, folder=str(self.folder)))
         compiled = recorder.compiled(request)
+        assert compiled.ignored == (), compiled.warnings
         jobs = [t.name for t in compiled.targets if t.before == t.after and nested(t.after, "Mode", "ReplicatedJob")]
         return [f"{step.path} {step.body}" for step in compiled.writes if nested(step.body, "Name") not in jobs]
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task, Value
 from backends.state.judged import listed_tasks
 from backends.state.relations import relations
-from backends.state.service_health import wanted_tasks
+from backends.state.service_health import restarts_at_once, wanted_tasks
 from tui.actions.objects import get, name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
@@ -215,7 +215,8 @@ def _is_short(context: ActionContext) -> Applies:
     service = context.snapshot.services.get(context.target.id) if context.target else None
     if service is None:
         return "the service is gone"
-    failed = any(task.failed for task in relations(context.snapshot).tasks_of(service.id))
+    tasks = relations(context.snapshot).tasks_of(service.id)
+    failed = any(task.failed or (task.state == "complete" and restarts_at_once(service)) for task in tasks)
     wanted = wanted_tasks(service, context.snapshot.nodes, listed_tasks(service, context.snapshot))
     if service.has_counts and service.running >= wanted and not failed:
         return f"{service.name} has all replicas, {service.running} of {wanted}; a trace tells what it cannot reach"

@@ -10,6 +10,7 @@ from backends.state.health import node_health
 from backends.state.judged import listed_tasks, services_health
 from backends.state.placement import NodeVerdict, Placement, Test, why_pending
 from backends.state.relations import relations
+from backends.state.service_health import EXIT_LOOP_FIX
 from backends.state.wording import listing, short_image
 from tui.details.errors import error_block, error_text, happened, last_words_block
 from tui.details.sheet import Sheet, spaced
@@ -165,7 +166,11 @@ def _failing(name: str, service: Service | None, tasks: Sequence[Task], moment: 
         if health is not None:
             word = judged(health.word)
             sheet.text(word, f"   {_sentence(health.reason)}" if health.reason else "", hang=2)
-        sheet.text("No failed tasks known; the swarm keeps only a few past tasks per slot.")
+        if health is not None and health.error == EXIT_LOOP_FIX:
+            sheet.head("To fix it")
+            sheet.text(EXIT_LOOP_FIX)
+        else:
+            sheet.text("No failed tasks known; the swarm keeps only a few past tasks per slot.")
         return Detail(f"Why {name}", sheet.lines, sheet.lines[:6], command_line("docker service ps --no-trunc", name))
     newest = wrong[0]
     if health is not None:

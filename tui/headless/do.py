@@ -74,6 +74,7 @@ async def confirm_and_send(batch: Batch, given: Arguments, production: bool) -> 
         if not agreed:
             plain.say("cancelled; nothing was sent")
             return WRONG
+    if prepared.changes or prepared.compiled.ignored:
         for text in plan.warned:
             plain.say(text)
 

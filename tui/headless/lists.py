@@ -32,6 +32,8 @@ from tui.tables.tasks import TASKS
 if TYPE_CHECKING:
     from backends.ssh.report import Reach
 
+#: Up to this many running tasks, all are read to judge the services; beyond, only those of services that lack replicas.
+_FEW_TASKS = 500
 #: A filter by state means also containers and tasks that are over.
 _STATES = re.compile(r"(?:^|\s)!?state!?=")
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
@@ -114,7 +116,13 @@ async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
         cluster.watch(Interest(kinds=wanted.watched | need.kinds))
     with ClusterWatch(cluster) as watch:
         answer = await watch.settle(need, given.timeout)
-        if given.command in ("services", "stacks") and (short := _short(answer.snapshot)):
+        shows_health = given.command in ("services", "stacks")
+        if shows_health and 0 < sum(service.running for service in answer.snapshot.services.values()) <= _FEW_TASKS:
+            # A replica in a restart loop is counted as running for part of the time.
+            need = replace(need, kinds=need.kinds | {Kind.TASK})
+            cluster.watch(Interest(kinds=need.kinds))
+            answer = await watch.settle(need, given.timeout)
+        elif shows_health and (short := _short(answer.snapshot)):
             # Only their tasks tell why replicas are missing.
             cluster.watch(Interest(kinds=need.kinds, services=short))
             answer = await watch.settle(replace(need, services=short), given.timeout)

@@ -13,7 +13,16 @@ from enum import StrEnum
 from backends.model import Kind, Mode, Service, Snapshot, Task
 from backends.state.placement import placement
 from backends.state.relations import relations
-from backends.state.service_health import completed_tasks, rollback_left_open, wanted_tasks
+from backends.state.service_health import (
+    EXIT_LOOP_FIX,
+    SHORT_RUN,
+    completed_tasks,
+    exit_loop,
+    restarts_at_once,
+    rollback_left_open,
+    slots_of,
+    wanted_tasks,
+)
 from backends.state.wording import duration, listing, plural
 
 
@@ -133,8 +142,19 @@ def judge(
         return _without_tasks(service, facts, elapsed)
     if done and (standing := _one_shot(service, ours, fresh, facts, done, elapsed)) is not None:
         return standing
+    own = [t for t in tasks if t.id not in watch.old_tasks]
     if ours in _ROLLOUT_WORDS:
-        return _under_way(ours, service, watch, facts)
+        standing = _under_way(ours, service, watch, facts)
+        stopped = standing.progress in (Progress.PAUSED, Progress.ROLLED_BACK) and not standing.failures
+        if stopped and restarts_at_once(service) and any(t.state == "complete" for t in own):
+            standing = _under_way(ours, service, watch, (facts[0], wanted, (_EXITED,), facts[3]))
+            return replace(standing, hint=EXIT_LOOP_FIX)
+        return standing
+    now = max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
+    slots = slots_of(own, snapshot.nodes, now)
+    if (loop := exit_loop(service, slots, snapshot.nodes, now, max(SHORT_RUN, _monitor(service)))) is not None:
+        sentence = f"{service.name} does not stay up: {loop.reason}."
+        return Convergence(Progress.FAILED, sentence, *facts, hint=EXIT_LOOP_FIX)
     if watch.replaces and ours is None and watch.started_before is not None:
         return Convergence(
             Progress.WORKING, f"Waiting for {service.name} to start updating.", *facts, wait=_LEAD - elapsed
@@ -156,6 +176,7 @@ _LEAD = 3.0
 _MONITOR = 5.0
 #: Failed tasks, without one that runs, after which a change counts as failed.
 _HOPELESS = 3
+_EXITED = "A new task exited with 0 soon after its start."
 _ROLLOUT_WORDS = {
     "updating": "updating",
     "paused": "update",

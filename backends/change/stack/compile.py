@@ -18,6 +18,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.secrets import redacted_text
 from backends.change.cli.surroundings import Surroundings
+from backends.change.existing import network_differences
 from backends.change.line import render
 from backends.change.service.check import taken_ports
 from backends.change.spec import Spec, as_object, nested
@@ -51,6 +52,9 @@ class _Answers:
         self._made: dict[str, list[Json]] = {"secrets": [], "configs": []}
         self.services: dict[str, Spec] = {}
         """Services of the stack by their ID, as they are."""
+        self._networks: dict[str, Spec] = {}
+        self.kept_networks: dict[str, list[str]] = {}
+        """How existing networks of the stack differ from the file, by name."""
 
     async def __call__(self, asked: Asked) -> Json:
         path, _, _ = asked.path.partition("?")
@@ -59,6 +63,10 @@ class _Answers:
             found = await self._recorder.ask(asked.path, asked.headers)
             if path == "/services":
                 self.services |= {one["ID"]: one for one in found or ()}
+            if path == "/networks" and STACK_LABEL in asked.path:
+                # The CLI skips the networks that it finds. Without them it sends what the file says about each.
+                self._networks |= {network["Name"]: network for network in found or ()}
+                return []
             if path.strip("/") in self._made:
                 wanted = dict(parse_qsl(asked.path.partition("?")[2])).get("filters", "")
                 made = self._made[collection]
@@ -66,6 +74,9 @@ class _Answers:
             return found if found is not None else []
         if collection not in _ORDER:
             raise ApiError("", status=501, original=f"a plan does not know {asked.method} {path}")
+        if path == "/networks/create" and (existing := self._networks.get(nested(asked.body, "Name"))):
+            self.kept_networks[existing["Name"]] = network_differences(existing, as_object(asked.body))
+            return {"Id": existing["Id"]}
         self.writes.append(asked)
         if rest != "create":
             return {"Warnings": None} if collection == "services" and asked.method == "POST" else None
@@ -113,6 +124,13 @@ async def deploy(request: StackDeploy, recorder: Recorder, around: Surroundings)
         raise BadCommand(_without_values(without_variables(wrong, around.environ)))
     recorder.warnings += [redacted_text(line) for line in said]
     recorder.warnings += [text for file in files for text in silent_values(file, around.environ)]
+    for name, differences in sorted(answers.kept_networks.items()):
+        if differences:
+            recorder.ignored.append(f"network {name}")
+            recorder.warnings.append(
+                f"The existing network {name} keeps its settings: it has {', '.join(differences)}. To apply the file, "
+                "it must be created anew: give it a new name, or remove the stack and deploy again."
+            )
     await _note(request, answers, recorder, around, files)
 
 

@@ -40,7 +40,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     # The docker CLI prints this for each service, and gives us nothing but the text.
     notes = tuple(dict.fromkeys(text for text in compiled.warnings if "could not be accessed on a registry" in text))
     if not compiled.writes:
-        return Story(title, (f"{request.name} is as the file says; nothing changes.",), services=fates, footnotes=notes)
+        return Story(title, (f"{request.name} {deployed(request, compiled)}.",), services=fates, footnotes=notes)
     told = ", ".join(f"{len(found)} {fate}" for fate, found in counts.items() if found)
     stops = sum(one.stops for one in fates)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
@@ -55,6 +55,16 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         services=fates,
         footnotes=notes,
     )
+
+
+def deployed(request: StackDeploy, compiled: Compiled) -> str:
+    """The result of a deploy, after the stack's name."""
+    if not compiled.ignored:
+        return "deployed" if compiled.writes else "is as the file says; nothing changes"
+    names = listing(compiled.ignored)
+    if compiled.writes:
+        return f"deployed (except for the settings of {names})"
+    return f"stays as it is: Docker does not apply the file to the existing {names}"
 
 
 def _fates(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceFate]:

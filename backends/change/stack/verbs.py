@@ -40,7 +40,7 @@ VERBS = (
         undo=plan.undo_deploy,
         needs=frozenset({Kind.SERVICE, Kind.TASK}),
         goes_on=lambda request: not request.options.flag("detach"),
-        done=lambda _, compiled: "deployed" if compiled.writes else "is as the file says; nothing changes",
+        done=plan.deployed,
         remember=compile.remember,
         since="1.25",
     ),

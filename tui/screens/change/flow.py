@@ -181,6 +181,8 @@ class ChangeFlow:
             return batch  # nothing is sent, but its services may be failing
         elif verb_of(change.request).prints is None:
             screen.hint(plan.sentence.rstrip("."))
+            if batch.whole.compiled.ignored:
+                screen.toast.add(" ".join((f"{plan.title}:", *plan.warned)), "warn")
         else:
             self._refused(f"{plan.title}: dnet-tui do -- {plan.shown} prints it.", change)
         return None

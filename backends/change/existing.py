@@ -1,0 +1,82 @@
+"""Settings that Docker ignores without a word, because their network or volume exists already."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterator, Sequence
+
+from backends.change.spec import Spec, as_object, nested
+from backends.model import STACK_LABEL
+from backends.redaction import redacted_value
+from backends.state.wording import differing
+
+#: The overlay driver adds this option to each of its networks.
+_VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list"
+_VALUE_WIDTH = 40
+
+
+def network_differences(existing: Spec, wanted: Spec) -> list[str]:
+    """Compares a listed network with the body that would create it. What the engine fills in is no difference."""
+    differences = [
+        f"{key.lower()} {str(not wanted.get(key)).lower()} instead of {str(bool(wanted.get(key))).lower()}"
+        for key in ("Internal", "Attachable")
+        if bool(existing.get(key)) != bool(wanted.get(key))
+    ]
+    # The swarm shows no drivers for a network that it could not allocate.
+    if driver := existing.get("Driver"):
+        differences += _driver("driver", driver, wanted.get("Driver") or "overlay")
+        ipam_drivers = (nested(spec, "IPAM", "Driver") or "default" for spec in (existing, wanted))
+        differences += _driver("IPAM driver", *ipam_drivers)
+        options, wanted_options = as_object(existing.get("Options")), as_object(wanted.get("Options"))
+        # Other drivers may add any option.
+        removable = options.keys() - {_VXLAN_IDS} if driver == "overlay" else set()
+        differences += _entries("option", options, wanted_options, removable)
+    subnets, wanted_subnets = _subnets(existing), _subnets(wanted)
+    if wanted_subnets and subnets != wanted_subnets:
+        differences.append(f"subnet {' '.join(subnets) or 'none'} instead of {' '.join(wanted_subnets)}")
+    labels = as_object(existing.get("Labels"))
+    return [*differences, *_entries("label", labels, as_object(wanted.get("Labels")), labels.keys() - {STACK_LABEL})]
+
+
+def volume_differences(existing: Spec, wanted: Spec) -> list[str]:
+    """Compares an inspected volume with the ``VolumeOptions`` of a mount."""
+    labels = {key: value for key, value in as_object(wanted.get("Labels")).items() if key != STACK_LABEL}
+    differences: list[str] = []
+    # A mount without a driver asks for any volume of that name; a stack's own volume is declared in full.
+    if wanted.get("DriverConfig") or STACK_LABEL in as_object(wanted.get("Labels")):
+        driver = nested(wanted, "DriverConfig", "Name") or "local"
+        differences += _driver("driver", existing.get("Driver") or "local", driver)
+        options = as_object(existing.get("Options"))
+        # Only the node that created a volume of a cluster-wide driver knows its options.
+        if options or existing.get("Scope") != "global":
+            differences += _entries("option", options, as_object(nested(wanted, "DriverConfig", "Options")), {*options})
+    return [*differences, *_entries("label", as_object(existing.get("Labels")), labels, set())]
+
+
+def _driver(noun: str, name: str, wanted: str) -> list[str]:
+    same = name.removesuffix(":latest") == wanted.removesuffix(":latest")
+    return [] if same else [f"{noun} {name} instead of {wanted}"]
+
+
+def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
+    """Differences of two maps. An entry that is not wanted counts only if its key is ``removable``."""
+    for key in sorted(wanted.keys() | removable):
+        if key not in existing:
+            yield f"no {noun} {key}"
+        elif key not in wanted:
+            yield f"the extra {noun} {key}"
+        elif existing[key] != wanted[key]:
+            old, new = (redacted_value(key, str(entries[key])) for entries in (existing, wanted))
+            old, new = differing(old, new, _VALUE_WIDTH)
+            yield f'{noun} {key} "{old}" instead of "{new}"' if old != new else f"another secret in {noun} {key}"
+
+
+def _subnets(network: Spec) -> Sequence[str]:
+    return sorted(_masked(pool["Subnet"]) for pool in nested(network, "IPAM", "Config") or () if pool.get("Subnet"))
+
+
+def _masked(subnet: str) -> str:
+    try:
+        return str(ipaddress.ip_network(subnet, strict=False))
+    except ValueError:
+        return subnet

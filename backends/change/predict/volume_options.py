@@ -1,0 +1,116 @@
+"""Mounts whose volume options have no effect: the engine uses them only to create a volume that a node lacks."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from backends.change.existing import volume_differences
+from backends.change.predict.inspector import Inspector
+from backends.change.predict.tasks import eligible_nodes
+from backends.change.service.check import subject
+from backends.change.spec import Spec, as_object, nested
+from backends.change.stack.requests import StackDeploy
+from backends.change.steps import Compiled, segment
+from backends.errors import BackendError
+from backends.model import STACK_LABEL
+from backends.state.wording import listing
+
+_REMEDY = "To apply the settings, use a new volume name, or remove the volume with its data."
+
+
+@dataclass(frozen=True, slots=True)
+class _Mount:
+    """A named volume as a container or service asks for it."""
+
+    name: str
+    options: Spec
+    node_ids: Sequence[str]
+    changed: bool = False
+    """The service has asked for other settings before."""
+
+
+async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Adds a warning for each existing volume that differs from its mount. Only reads. Raises ``BackendError``."""
+    mounts = await _mounts(compiled, inspector)
+    node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))
+    volumes = dict(zip(node_ids, await asyncio.gather(*(_volumes(id, inspector) for id in node_ids)), strict=True))
+    # Node names by volume and differences; ``None`` for nodes that cannot be read.
+    groups: dict[tuple[str, str | None], set[str]] = {}
+    for mount in mounts:
+        for node_id in mount.node_ids:
+            on_node, node = volumes[node_id], inspector.snapshot.node_name(node_id) or "this node"
+            if on_node is None:
+                if mount.changed:
+                    groups.setdefault((mount.name, None), set()).add(node)
+            elif mount.name in on_node and (differences := volume_differences(on_node[mount.name], mount.options)):
+                groups.setdefault((mount.name, ", ".join(differences)), set()).add(node)
+    warnings = [
+        f"The existing volume {name} on {listing(sorted(nodes))} keeps its settings: it has {text}. {_REMEDY}"
+        if text
+        else f"Unknown: {listing(sorted(nodes))} cannot be read. If volume {name} exists there, it keeps its settings."
+        for (name, text), nodes in groups.items()
+    ]
+    names = dict.fromkeys(f"volume {name}" for name, _ in groups)
+    return replace(compiled, warnings=(*compiled.warnings, *warnings), ignored=(*compiled.ignored, *names))
+
+
+async def _volumes(node_id: str, inspector: Inspector) -> dict[str, Spec] | None:
+    """The volumes of a node by name; ``None`` if it cannot be read."""
+    try:
+        response = await inspector.read("/volumes", node_id)
+    except BackendError:
+        return None
+    return {str(volume.get("Name")): volume for volume in map(as_object, nested(response, "Volumes") or ())}
+
+
+async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_Mount]:
+    """The mounts that a command sets. A deploy sets all of its file, also those of services that it does not write."""
+    mounts: list[_Mount] = []
+    services: list[tuple[Spec, Sequence[Spec]]] = []
+    for step in compiled.writes:
+        if (step.parsed.collection, step.parsed.action) == ("containers", "create"):
+            named = _named(nested(step.body, "HostConfig", "Mounts")).items()
+            mounts += [_Mount(name, wanted, [inspector.snapshot.node_id]) for name, wanted in named if _is_set(wanted)]
+        elif step.path == "/services/create":
+            services.append((as_object(step.body), ()))
+    is_deploy = isinstance(compiled.request, StackDeploy)
+    rollback = any(step.parsed.params.get("rollback") == "previous" for step in compiled.writes)
+    for target in (target for target in compiled.targets if target.kind == "service"):
+        before, previous = as_object(target.before), as_object(target.previous)
+        after = previous if rollback else as_object(target.after)
+        if is_deploy or _of_service(after) != _of_service(before):
+            services.append((after, (before, previous)))
+    for id in compiled.unchanged:
+        if id not in inspector.snapshot.services or inspector.snapshot.services[id].mounts:
+            stored = as_object(await inspector.read(f"/services/{segment(id)}"))
+            services.append((as_object(stored.get("Spec")), (as_object(stored.get("PreviousSpec")),)))
+    return [*mounts, *(mount for spec, earlier in services for mount in _service_mounts(spec, earlier, inspector))]
+
+
+def _service_mounts(spec: Spec, earlier: Sequence[Spec], inspector: Inspector) -> Iterator[_Mount]:
+    snapshot = inspector.snapshot
+    for name, wanted in _of_service(spec).items():
+        past = [named[name] for named in map(_of_service, earlier) if name in named]
+        changed = any(options.get("DriverConfig") != wanted.get("DriverConfig") for options in past)
+        if not _is_set(wanted) and STACK_LABEL not in as_object(wanted.get("Labels")):
+            continue
+        node_ids = [node.id for node in eligible_nodes(subject(spec, "").service, snapshot)]
+        # A volume that never had settings is not worth a connection to every node.
+        asked = [id for id in node_ids if changed or _is_set(wanted) or id == snapshot.node_id]
+        yield _Mount(name, wanted, asked, changed)
+
+
+def _is_set(options: Spec) -> bool:
+    return bool(options.get("DriverConfig") or as_object(options.get("Labels")).keys() - {STACK_LABEL})
+
+
+def _of_service(spec: Spec) -> dict[str, Spec]:
+    return _named(nested(spec, "TaskTemplate", "ContainerSpec", "Mounts"))
+
+
+def _named(mounts: Sequence[Spec] | None) -> dict[str, Spec]:
+    """``VolumeOptions`` by the name of their volume."""
+    volumes = (mount for mount in mounts or () if mount.get("Type") == "volume" and mount.get("Source"))
+    return {mount["Source"]: as_object(mount.get("VolumeOptions")) for mount in volumes}

@@ -1,0 +1,79 @@
+"""Services whose tasks exit with 0 again and again: a failure, unless they are meant to."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from backends.change.service.convergence import Progress, Watch, judge
+from backends.model import Mode, RestartPolicy, Task, UpdateStatus
+from backends.state.service_health import EXIT_LOOP_FIX
+from tests.unit.change.test_true_success import CREATE, _ended, _health, _world
+from tests.unit.change.world import NOW, task, world
+
+
+def _runs(exits: int = 3, cycle: float = 6.0, age: float = 1.0, state: str = "ready", slot: int = 1) -> list[Task]:
+    """Tasks that completed ``cycle`` seconds apart, and their successor of that ``age``."""
+    past = [_ended(f"past{n}", slot, created=NOW - age - n * cycle) for n in range(1, exits + 1)]
+    return [*past, task("current", "s-web", slot, "mgr", state, desired_state=state, created=NOW - age)]
+
+
+@pytest.mark.parametrize("state", ["ready", "running"])
+@pytest.mark.parametrize("restart", [RestartPolicy(), RestartPolicy(delay=0), RestartPolicy(max_attempts=100)])
+def test_repeated_quick_exits_are_a_failure(state: str, restart: RestartPolicy) -> None:
+    snapshot = _world(*_runs(state=state), replicas=1, restart=restart)
+    standing, health = judge(CREATE, snapshot, elapsed=20.0, steady=20.0), _health(snapshot)
+    assert (standing.progress, standing.hint) == (Progress.FAILED, EXIT_LOOP_FIX)
+    assert (health.word, health.error, health.until) == ("failing", EXIT_LOOP_FIX, NOW + 14 + restart.delay)
+    assert all("slot 1 has exited with 0" in text for text in (standing.sentence, health.reason))
+
+
+def test_a_global_service_loops_on_a_node() -> None:
+    assert "on mgr it has exited with 0" in _health(_world(*_runs(slot=0), mode=Mode.GLOBAL, replicas=None)).reason
+
+
+@pytest.mark.parametrize(
+    ("tasks", "service"),
+    [
+        pytest.param(_runs(exits=2), {}, id="two exits"),
+        pytest.param(_runs(cycle=600), {}, id="a worker that recycles itself"),
+        pytest.param(_runs(age=25, state="running"), {}, id="stays up now"),
+        pytest.param(_runs(), {"update": UpdateStatus(state="completed", started=NOW - 2)}, id="updated since"),
+        pytest.param(_runs(), {"restart": RestartPolicy(max_attempts=3)}, id="last attempt"),
+        pytest.param(_runs(), {"restart": RestartPolicy(condition="on-failure")}, id="one-shot"),
+        pytest.param(_runs(), {"restart": RestartPolicy(condition="none")}, id="never restarted"),
+        pytest.param(_runs(), {"mode": Mode.REPLICATED_JOB}, id="job"),
+    ],
+)
+def test_exits_that_are_no_loop(tasks: list[Task], service: dict[str, Any]) -> None:
+    snapshot = _world(*tasks, replicas=1, **service)
+    assert _health(snapshot).word != "failing"
+    assert judge(CREATE, snapshot, elapsed=20.0).progress is not Progress.FAILED
+
+
+@pytest.mark.parametrize("state", ["ready", "starting"])
+def test_a_service_with_a_long_restart_delay_is_complete_between_its_runs(state: str) -> None:
+    snapshot = _world(*_runs(cycle=61, state=state), replicas=1, restart=RestartPolicy(delay=60))
+    assert judge(CREATE, snapshot, elapsed=4.0).progress is Progress.CONVERGED
+    assert _health(snapshot).word == "complete"
+
+
+def test_a_server_that_waits_for_a_long_restart_delay_is_degraded() -> None:
+    ports = world().services["s-web"].ports
+    health = _health(_world(*_runs(exits=1), replicas=1, restart=RestartPolicy(delay=60), ports=ports))
+    assert (health.word, "to run again after 1 min" in health.reason) == ("degraded", True)
+
+
+def test_a_scheduled_service_whose_last_run_failed_is_failing() -> None:
+    last, *others = _runs(cycle=61)
+    snapshot = _world(replace(last, state="failed"), *others, replicas=1, restart=RestartPolicy(delay=60))
+    assert _health(snapshot).word == "failing"
+
+
+@pytest.mark.parametrize("state", ["paused", "rollback_completed"])
+def test_an_update_that_stopped_at_an_exit_says_so(state: str) -> None:
+    snapshot = _world(*_runs(exits=1), replicas=1, update=UpdateStatus(state=state, started=NOW - 10))
+    standing = judge(Watch("s-web", True, frozenset(), 0.0, version=8), snapshot)
+    assert (standing.progress.ended, "exited with 0" in standing.sentence, standing.hint) == (True, True, EXIT_LOOP_FIX)
