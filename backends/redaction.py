@@ -38,7 +38,7 @@ _FIELD_NAME = re.compile(
     r"|(?-i:(?:^|\.)[A-Z0-9_]++|[a-z](?:Pass|Token|Secret|Key))$",
     re.IGNORECASE,
 )
-#: Further names that count as the key of an indented line.
+#: Further names that count as the key of an indented line or of an object literal.
 _YAML_KEYS = frozenset({"pass", "pwd", "token", "secret", "key", "psk", "salt", "credentials"})
 #: Short options that take a password, by program. Those of ``_ATTACHED`` take it without a space: ``-psecret``.
 _ATTACHED = re.compile(r"mysql(?:admin|dump|check|import|show|pump|binlog|sh|_upgrade)?|mariadb(?:-[a-z]++)?|7za?")
@@ -81,7 +81,9 @@ _BEFORE_ARGUMENT = (
     rf"|mc ++(?:alias ++set|config ++host ++add) ++(?:{_ARGUMENT}){{3}}"
     rf"|htpasswd ++-(?=\w{{0,8}}b)(?=\w{{0,8}}n)\w++ ++{_HASH_OPTIONS}{_ARGUMENT}"
     rf"|(?:htpasswd|mosquitto_passwd) ++(?:-c ++)?-(?=\w{{0,8}}b)\w++ ++{_HASH_OPTIONS}(?:{_ARGUMENT}){{2}}"
-    rf"|(?:mysqladmin|mariadb-admin) ++(?:{_ARGUMENT}){{0,6}}password ++|(?:redis|valkey)-cli ++(?i:auth) ++)"
+    rf"|(?:mysqladmin|mariadb-admin) ++(?:{_ARGUMENT}){{0,6}}password ++"
+    rf"|(?:redis|valkey)-cli ++(?:{_ARGUMENT}){{0,6}}?(?i:auth) ++"
+    rf"|machine ++{_ARGUMENT}login ++{_ARGUMENT}password ++)"
 )
 #: Words that such a match may span.
 _MAX_WORDS_BEFORE = 8
@@ -103,11 +105,13 @@ _PROSE = frozenset({"is", "and", "or", "needs", "requires", "must", "cannot"})
 _SECRETS_FOLDER = re.compile(r"/run/secrets/[\w.-]+")
 
 _NAME = re.compile(r"[\w.-]+")
-_ASSIGNMENT = re.compile(r"""[ \t]*+(?:=>|:=)[ \t]*+|=(?:[ \t]++(?=["']))?|[ \t]++=[ \t]*+""")
+_ASSIGNMENT = re.compile(r"""[ \t]*+(?:=>|:=|\|\|=)[ \t]*+|=(?:[ \t]++(?=["']))?|[ \t]++=[ \t]*+""")
 #: A quote, also as a shell writes it within quotes.
 _QUOTE = r"""(?:'"'"'|'\\''|\\*+["'])"""
 #: After a quoted name: ``": ``, ``'] = ``, and the ``" value=`` of XML and ``", "value": `` of JSON.
-_QUOTED_KEY = re.compile(rf"{_QUOTE}(?:,?\s++|,)(?:value|{_QUOTE}value{_QUOTE})[:=]\s*+|{_QUOTE}\]?\s*+(?::|=>?)\s*+")
+_QUOTED_KEY = re.compile(
+    rf"{_QUOTE}(?:,?\s++|,)(?:value|{_QUOTE}value{_QUOTE})[:=]\s*+|{_QUOTE}\]?\s*+(?::|=>?|\|\|=)\s*+"
+)
 #: ``key="Name" value="…"``: the name decides.
 _KEY_ATTRIBUTE = re.compile(rf"key={_QUOTE}[\w.:-]++{_QUOTE}\s++value=", re.IGNORECASE)
 #: Around the first argument of a call: ``define('NAME', 'value')``.
@@ -159,17 +163,18 @@ _BY_FORM = (
     re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
     re.compile(r"(\bBearer )[\w.~+/=-]++"),
     re.compile(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
+    re.compile(r"""((?<![^\s"'=])pass:)[^\s"']++"""),
     re.compile(r"(/hooks\.slack\.com/services/|/discord\.com/api/webhooks/)[\w/-]++"),
     re.compile(
         r"""(\becho ++(?:-n ++)?["']?)[^|\n]{1,256}?(?=["']? *\| *"""
         r"""(?:chpasswd|[^|\n]{0,256}--password-stdin))"""
     ),
 )
-#: What a password follows: the words of a command, and SQL.
+#: What a password follows: the words of a command, SQL, and ``db.auth`` of MongoDB.
 _BEFORE_SECRET = re.compile(
     rf"{_BEFORE_ARGUMENT}"
     rf"|(?i:\bidentified ++(?:with ++\w++ ++)?by ++|\b(?:with|encrypted|login) ++password ++)(?={_QUOTE})"
-    rf"|\bPASSWORD[ (](?={_QUOTE})"
+    rf"|\bPASSWORD[ (](?={_QUOTE})|\.auth\([^,()]{{1,256}}+, ?(?={_QUOTE})"
 )
 
 #: Fields of the Engine API that are secret as a whole, that hold a command, and whose keys are chosen by users.
@@ -390,7 +395,8 @@ def _named_value(name: re.Match[str], begins_argument: bool) -> tuple[int, int] 
         return _value_at(text, separator.end())
     if before in ("<", ">") and (element := _XML_TEXT.match(text, end)):
         return element.span(element.lastgroup or 0)
-    is_field = _FIELD_NAME.search(word) or (line and line[0] and word in _YAML_KEYS)
+    is_key = (line and line[0]) or (text.endswith(("{", "{ ", ", "), 0, start) and text.startswith((": '", ': "'), end))
+    is_field = _FIELD_NAME.search(word) or (is_key and word in _YAML_KEYS)
     if separator := (is_field and _COLON.match(text, end)) or _HEADER.match(text, start):
         if before in ("'", '"'):
             return separator.end(), _value_at(text, start - 1)[1]
@@ -398,6 +404,8 @@ def _named_value(name: re.Match[str], begins_argument: bool) -> tuple[int, int] 
         if (line or text.endswith("  ", 0, start)) and not text.startswith(HIDDEN, value):  # YAML, or a header
             return _rest_of_line(text, value)
         return _value_at(text, value)
+    if text.endswith("variable '", 0, start) and text.startswith(" ", end):  # docker on a bad line of an env file
+        return end + 1, _value_at(text, start - 1)[1]
     if word in _DIRECTIVES and text.startswith(" ", end):
         first, last = _value_at(text, end + 1)
         return None if text[first:last] in _PROSE else (first, last)
