@@ -16,6 +16,8 @@ IMAGES = (BOX, BOX_NEXT, DATABASE)
 #: Options that only shorten the swarm's waits.
 QUICK = "-d --no-resolve-image --restart-delay 1ms --stop-grace-period 1s"
 QUICK_ROLLOUT = "--update-monitor 1ms --rollback-monitor 1ms --update-parallelism 0 --rollback-parallelism 0"
+#: A reservation that fits no node.
+TOO_MUCH = "--reserve-memory 512t"
 _CONSTRAINTS = (
     *("node.hostname==manager1", "node.hostname==worker1", "node.hostname!=worker2"),
     *("node.role==worker", "node.labels.zone==a", "node.labels.zone!=b"),
@@ -113,6 +115,8 @@ class Commands:
             ),
             *("--placement-pref-add spread=node.labels.zone", f"--stop-signal SIG{self.pick(('TERM', 'KILL'))}"),
             *(f"--replicas {self.random.randint(0, 5)}",) * (3 if "Replicated" in spec["Mode"] else 0),
+            "--reserve-memory 0" if spec["TaskTemplate"].get("Resources", {}).get("Reservations") else TOO_MUCH,
+            *(f"--update-order {self.pick(('start-first', 'stop-first'))}",) * ("UpdateConfig" in spec),
             *(f"--update-max-failure-ratio 0.{number}",) * ("UpdateConfig" in spec),
         ]
         options = " ".join(self.random.sample(choices, self.random.choice((1, 1, 2))))

@@ -9,9 +9,9 @@ import os
 import pytest
 
 from backends.change.plan import Verdict
-from backends.change.predict.summary import lost_volumes
+from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.verbs import NOUNS, verbs_of
-from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, Commands
+from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, TOO_MUCH, Commands
 from tests.differential.trial import own_lab
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
@@ -39,6 +39,8 @@ async def test_random_commands(trial, tmp_path):
 async def test_every_verb(trial, tmp_path):
     await _anonymous_volumes(trial)
     await _moves(trial, tmp_path)
+    await _no_room(trial)
+    await _in_use(trial, tmp_path)
     await _objects(trial, tmp_path)
     await _pulls(trial)
     await _membership(trial)
@@ -85,11 +87,49 @@ async def _moves(trial, folder):
     await trial.run("", "stack rm mv")
 
 
+async def _no_room(trial):
+    # GIVEN a service on one node with a host port and a volume
+    options = "--constraint node.hostname==worker1 -p mode=host,published=8099,target=80 --mount src=rows,dst=/db"
+    await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name pinned {options} {BOX}")
+    # WHEN it leaves its volume, or no node fits its next task, THEN the plan says so
+    for options, verdict, text in (
+        ("--mount-add src=rosw,dst=/db", Verdict.CONFIRM, "pinned no longer mounts rows"),
+        ("--force --update-order start-first", Verdict.ASK, "port 8099 taken by pinned"),
+        (f"{TOO_MUCH} --update-order stop-first", Verdict.CONFIRM, "No node fits"),
+    ):
+        plan = await trial.run("", f"service update -d {options} pinned")
+        assert plan.verdict is verdict, options
+        assert text in " ".join(warnings(plan.effects)), options
+    # WHEN an update brings its own order THEN the plan names that one
+    plan = await trial.run("", "service update -d --reserve-memory 0 --update-order start-first pinned")
+    assert "starting the new one first" in plan.main[0]
+    await trial.run("", "service rm pinned")
+
+
+async def _in_use(trial, folder):
+    # GIVEN a stack whose network has a container on a worker and another service
+    file = {"services": {"web": {"image": BOX}}, "networks": {"default": {"attachable": True}}}
+    (folder / "stack.yaml").write_text(json.dumps(file))
+    await trial.run("", f"stack deploy -d --resolve-image never -c {folder / 'stack.yaml'} edge")
+    await trial.run("", f"service create {QUICK} --name guest --replicas 0 --network edge_default {BOX}")
+    await trial.run("worker2", f"run -d --name debug --network edge_default {BOX}")
+    # WHEN the stack is removed THEN the plan names both, and the next try removes the rest
+    plan = await trial.run("", "stack rm edge")
+    assert "used by container debug on worker2 and service guest" in " ".join(warnings(plan.effects))
+    await trial.run("", "service rm guest")
+    await trial.run("worker2", "rm -f debug")
+    await trial.run("", "stack rm edge")
+    assert "edge_default" not in trial.state.networks.values()
+
+
 async def _objects(trial, folder):
     (folder / "content").write_text("content")
     for noun in ("secret", "config"):
         await trial.run("", f"{noun} create x {folder / 'content'}")
         await trial.run("", f"{noun} rm x")
+    for noun in ("network", "volume"):
+        plan = await trial.run("worker2", f"{noun} rm -f nope")
+        assert list(warnings(plan.effects)) == [f"There is no {noun} nope; --force ignores that."]
     for line in (
         *(
             f"create --name c1 --stop-timeout 0 {BOX}",

@@ -18,9 +18,9 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
     replaced = [effect.id for effect in effects if effect.action in _REPLACED and effect.id in placed]
     if not replaced:
         return list(effects)
-    start_first = service.update_config is not None and service.update_config.order == "start-first"
+    start_first = any(effect.rollout is not None and effect.rollout.order == "start-first" for effect in effects)
     # A scale-down frees room in either order, and so does a task that is being stopped.
-    freed = {effect.id for effect in effects if effect.action is Action.STOP}
+    freed = {effect.id for effect in effects if effect.action is Action.STOP and not (start_first and effect.delayed)}
     freed |= {id for id, task in placed.items() if task.desired_state != "running"}
     freed |= set() if start_first else set(replaced)
     snapshot = replace(snapshot, tasks={id: task for id, task in snapshot.tasks.items() if id not in freed})
@@ -39,7 +39,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
     if not stuck:
         return list(effects)
     if start_first:
-        waiting = [replace(effect, certain=False) if effect.id in stuck else effect for effect in effects]
+        waiting = [replace(e, certain=False) if e.id in stuck or e.delayed else e for e in effects]
         return [*waiting, PredictedEffect(Action.STALL, "service", service.name, service.id, note=reason)]
     return [
         replace(effect, action=Action.EVICT, certain=certain and effect.certain, note=reason)

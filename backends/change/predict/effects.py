@@ -7,6 +7,10 @@ from dataclasses import dataclass
 from enum import IntEnum, StrEnum
 
 from backends.api import Json
+from backends.model import RolloutConfig
+
+#: Note of the removal of an object that is not there.
+MISSING = "it does not exist"
 
 
 class Danger(IntEnum):
@@ -91,6 +95,8 @@ class PredictedEffect:
     note: str = ""
     container: str = ""
     """ID of the container that is discarded with its anonymous volumes."""
+    rollout: RolloutConfig | None = None
+    """Of a task that an update or rollback replaces: the settings of the spec that it gets, where that has any."""
 
     @property
     def danger(self) -> Danger:

@@ -205,9 +205,16 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
         return slot.active if update.rollback else slot.holder
 
     def rolled(slot: _Slot, task: Task) -> Iterator[PredictedEffect]:
-        matches = _matches(new, snapshot.nodes.get(task.node_id))
-        if update.is_dirty(task, matches):
-            yield from _replaced(slot, task, new, snapshot, moves=bool(task.node_id) and not matches)
+        # An unfinished start-first update leaves two tasks in a slot; one that needs no replacement is kept.
+        tasks = [each for each in slot.tasks if _is_active(each)] or [task]
+        matches = {each.id: _matches(new, snapshot.nodes.get(each.node_id)) for each in tasks}
+        clean = [each for each in tasks if not update.is_dirty(each, matches[each.id])]
+        task = min(clean or tasks, key=lambda each: each.state != "running")
+        yield from (_effect(Action.STOP, each, new, snapshot, delayed=True) for each in tasks if each is not task)
+        if not clean:
+            effects = _replaced(slot, task, new, snapshot, moves=bool(task.node_id) and not matches[task.id])
+            rollout = new.rollback_config if update.rollback else new.update_config
+            yield from (replace(effect, rollout=rollout) for effect in effects)
 
     if old.is_job:
         yield PredictedEffect(Action.RESTART, "service", old.name, old.id, note="every update runs a job again")

@@ -9,12 +9,15 @@ from backends.change.cli.image_reference import with_tag
 from backends.change.image.removal import ImageStore, can_be_pulled
 from backends.change.names import find, find_image, find_network, find_node, find_service
 from backends.change.predict import containers, swarm, tasks, volumes
-from backends.change.predict.effects import Action, PredictedEffect, changed_fields
+from backends.change.predict.capacity import with_capacity
+from backends.change.predict.effects import MISSING, Action, PredictedEffect, changed_fields
 from backends.change.predict.existing_data import ExistingData
+from backends.change.predict.in_use import unless_in_use
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import subject
 from backends.change.service.defaults import normalized
 from backends.change.spec import Spec, as_object, nested
+from backends.change.stack.requests import StackRemove
 from backends.change.steps import ApiCall, Compiled, filters, query, segment
 from backends.model import Kind, Network, Node, Service
 
@@ -52,6 +55,7 @@ class _Predictor:
 
     def __init__(self, compiled: Compiled, inspector: Inspector) -> None:
         self._inspector, self._snapshot = inspector, inspector.snapshot
+        self._request = compiled.request
         self._before = {target.id: as_object(target.before) for target in compiled.targets}
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
@@ -79,6 +83,8 @@ class _Predictor:
                 effects = list(self._image(act, name, params))
             case "networks" | "volumes" | "secrets" | "configs":
                 effects = list(self._object(Kind(collection[:-1]), act, name, body))
+                if isinstance(self._request, StackRemove):
+                    effects = [await unless_in_use(each, self._request.names, self._inspector) for each in effects]
             case "build":
                 effects = [PredictedEffect(Action.REMOVE, "build cache", node=self._node, recoverable=True)]
             case _:
@@ -124,7 +130,14 @@ class _Predictor:
         }
         before, after, previous = (normalized(spec, version) for spec in (before, after, previous))
         update = tasks.SpecUpdate(before, after, previous, templates, rollback)
-        effects = list(tasks.updated(old, self._written(after, old.id), update, snapshot))
+        new = self._written(after, old.id)
+        effects = with_capacity(list(tasks.updated(old, new, update, snapshot)), new, snapshot)
+        effects += [
+            PredictedEffect(Action.UNMOUNT, "volume", mount.source, owner=old.name, path=mount.target)
+            for mount in old.mounts
+            if mount.type == "volume" and not mount.read_only
+            if mount.source not in ("", *(kept.source for kept in new.mounts))
+        ]
         if fields := changed_fields(before, after):
             effects.insert(0, PredictedEffect(Action.CHANGE, "service", old.name, old.id, fields=fields))
         if not rollback and previous and old.update is not None and old.update.state == "paused":
@@ -239,6 +252,9 @@ class _Predictor:
             node = self._node if local else ""
             id = known.id if known is not None and kind is not Kind.VOLUME else ""
             effect = PredictedEffect(Action.REMOVE, kind, known.name if known is not None else name, id, node)
+            listed = kind in self._snapshot.listed or (kind, self._snapshot.node_id) in self._snapshot.listed_on
+            if act == "remove" and known is None and listed and name in self._request.subjects:  # with --force
+                effect = replace(effect, certain=False, note=MISSING)
             if act == "update":
                 labels = [{"Labels": spec.get("Labels")} for spec in (self._before.get(name, {}), body)]
                 effect = replace(effect, action=Action.CHANGE, fields=changed_fields(labels[0], labels[1]))

@@ -26,7 +26,7 @@ from backends.change.service.requests import ServiceCreate, ServiceRemove, Servi
 from backends.change.spec import as_object, replicas
 from backends.change.steps import Compiled
 from backends.change.story import Effect, Story, Undo
-from backends.model import Mode, Service, Snapshot
+from backends.model import Mode, RolloutConfig, Service, Snapshot
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.state.wording import image_change, listing, plural, short_image
@@ -96,7 +96,7 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
     lines = lines or [f"Changes {request.name} without restarting it."]
     if (count := replicas(target.after)) is not None and count != replicas(target.before):
         lines.append(_scaled(request.name, replicas(target.before), count, rolls))
-    facts = _pace(service) if rolls else ()
+    facts = _pace(subject(as_object(target.after)).service.update_config) if rolls else ()
     values = changed_values(found, network_names(snapshot))
     values += reordered_values(as_object(target.before), as_object(target.after))
     return Story(title, tuple(lines), facts=facts, values=values)
@@ -110,7 +110,8 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
     if service.is_job:
         return [f"Runs the job {name} again: {task_summary(counts) or 'no task starts'}."]
     if restarted := counts[Action.REPLACE]:
-        lines.append(_restart_line(service, name, restarted, tasks_of(service, snapshot)))
+        config = next(e.rollout for e in compiled.effects if e.action is Action.REPLACE and e.owner == service.name)
+        lines.append(_restart_line(config, name, restarted, tasks_of(service, snapshot)))
         target = next(target for target in compiled.targets if service.name in (target.name, name))
         if restarts(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
             unfinished = service.update is not None and not service.update.state.endswith("completed")
@@ -151,13 +152,12 @@ def tasks_of(service: Service, snapshot: Snapshot) -> int:
     return len(tasks) or service.running or service.desired
 
 
-def _restart_line(service: Service | None, name: str, count: int, total: int) -> str:
+def _restart_line(config: RolloutConfig | None, name: str, count: int, total: int) -> str:
     """Says how many of a service's tasks restart, and at what pace."""
     tasks = (
         f"{count} of the {total} tasks" if count < total else f"the {plural(count, 'task')}" if count else "the tasks"
     )
     tasks = f"{tasks} of {name}"
-    config = service.update_config if service is not None else None
     at_once = config.parallelism if config is not None else 1
     how = "all at once" if at_once == 0 else "one after the other" if at_once == 1 else f"{at_once} at a time"
     first = "starting the new one first" if config is not None and config.order == "start-first" else "stopping first"
@@ -189,7 +189,8 @@ def _foreseen(request: ServiceUpdate, service: Service | None, snapshot: Snapsho
     lines = []
     if dirty:
         total = tasks_of(service, snapshot) if service is not None else 0
-        lines.append(_restart_line(service, name, total, total).rstrip(".") + f"{detail}.")
+        config = service.update_config if service is not None else None
+        lines.append(_restart_line(config, name, total, total).rstrip(".") + f"{detail}.")
     elif what:
         lines.append(f"Changes {name} without restarting it{detail}.")
     count, was = _replicas(options), service.replicas if service is not None else None
@@ -205,9 +206,8 @@ def _replicas(options: OptionSet) -> int | None:
     return None
 
 
-def _pace(service: Service | None) -> tuple[tuple[str, str], ...]:
+def _pace(pace: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
     """Tells what happens if new tasks fail."""
-    pace = service.update_config if service is not None else None
     action = pace.failure_action if pace is not None else "pause"
     words = {
         "pause": "the update pauses at the first failed task; a rollback undoes it",
