@@ -74,7 +74,7 @@ def test_a_rollback_of_a_rollback_is_not_taken_for_a_way_out(state) -> None:
     # WHEN it is to be rolled back once more
     found = planned("service rollback web", snapshot)
     # THEN it is said that this brings back what was taken away, and Cancel is the default
-    assert found.know == ("web is already rolled back: this applies the undone change again.",)
+    assert "web is already rolled back: this applies the undone change again." in found.know
     assert found.danger is Danger.LOSES
 
 

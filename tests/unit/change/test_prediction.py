@@ -12,13 +12,14 @@ from msgspec.structs import replace as changed
 
 from backends.change.plan import Verdict, preview
 from backends.change.predict import containers, tasks
+from backends.change.predict.capacity import with_capacity
 from backends.change.predict.effects import Action, Danger, danger_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.predict.writes import predicted
 from backends.change.steps import ApiCall, Compiled
 from backends.errors import NotFound, Unreachable
-from backends.model import MountSpec, UpdateStatus
+from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus
 from backends.state.wording import differing
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.world import by_id, task, world
@@ -231,3 +232,31 @@ def test_the_container_of_a_task_is_not_started_again_as_undo() -> None:
     plan = preview(request, world(), Compiled(request, (ApiCall("POST", "/containers/c1/stop", effects=effects),)))
     assert [effect.action for effect in effects] == [Action.STOP, Action.REPLACE]
     assert plan.undo.request is None
+
+
+def _reserving(gib, order="stop-first", **more):
+    """The effects of an update after which each of two tasks on ``w1`` reserves that much of its 8 GiB."""
+    snapshot = world()
+    old = changed(snapshot.services["s-web"], constraints=("node.hostname==w1",), **more)
+    new = changed(old, resources=Resources(reserve_memory=gib << 30), update_config=RolloutConfig(order=order))
+    snapshot = replace(snapshot, tasks=by_id(*(task(f"t{slot}", "s-web", slot, "w1") for slot in (1, 2))))
+    update = tasks.SpecUpdate({}, {"TaskTemplate": {"Resources": gib}}, {}, {})
+    return with_capacity(list(tasks.updated(old, new, update, snapshot)), new, snapshot)
+
+
+@pytest.mark.parametrize(
+    ("gib", "order", "expected"),
+    [
+        (4, "stop-first", [(Action.REPLACE, True), (Action.REPLACE, True)]),
+        (5, "stop-first", [(Action.REPLACE, True), (Action.EVICT, False)]),
+        (9, "stop-first", [(Action.EVICT, True), (Action.EVICT, True)]),
+        (9, "start-first", [(Action.REPLACE, False), (Action.REPLACE, False), (Action.STALL, True)]),
+    ],
+)
+def test_new_tasks_need_room(gib, order, expected) -> None:
+    assert [(effect.action, effect.certain) for effect in _reserving(gib, order)] == expected
+
+
+def test_a_global_task_needs_room_on_its_own_node() -> None:
+    (text,) = warnings(_reserving(9, mode=Mode.GLOBAL))
+    assert text.startswith("No node fits a new task of web (w1: 8 GiB free)")

@@ -59,6 +59,7 @@ def node(id: str, *, manager: bool = False, leader: bool = False, reachability: 
         "architecture": "x86_64",
         "nano_cpus": 4_000_000_000,
         "memory": 8 * GIB,
+        "generic": (("gpu", 8),),
         "plugins": plugins,
     }
     return Node(id=id, **{**known, **more})

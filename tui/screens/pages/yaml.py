@@ -27,6 +27,7 @@ class YamlPage(InspectPage):
         self._document: Json = None
         self._raw = Raw("", ())
         self._read_at = 0.0
+        self._hides = False
         self._problem = ""
 
     @property
@@ -48,7 +49,9 @@ class YamlPage(InspectPage):
 
     def _write(self) -> None:
         if self._document is not None and self._moment is not None:
-            self._raw = render(redacted_body(self._document), self._moment.snapshot, self._moment.now, form=self._form)
+            redacted = redacted_body(self._document)
+            self._hides = redacted != self._document
+            self._raw = render(redacted, self._moment.snapshot, self._moment.now, form=self._form)
 
     def rows(self, moment: Moment, width: int) -> Sequence[Line]:
         waiting = line((self._problem, "err") if self._problem else (f"{sym('changing')} asking the engine", "chg"))
@@ -79,7 +82,8 @@ class YamlPage(InspectPage):
     def counted(self, moment: Moment) -> Line:
         if not self._raw.lines:
             return ()
-        words = (self.hits, f"{number(len(self._raw.lines))} lines", f"read {ago(self._read_at, moment.now)}")
+        hidden = "secrets hidden" if self._hides else ""
+        words = (self.hits, hidden, f"{number(len(self._raw.lines))} lines", f"read {ago(self._read_at, moment.now)}")
         return (("   ".join(filter(None, words)), ""),)
 
     def as_of(self, moment: Moment) -> Line:
