@@ -81,7 +81,7 @@ def _promised(effect, before):
 _NOT_IN_INVENTORY = {
     *(("service", action) for action in ("stop", "restart")),
     *(("swarm", action) for action in ("create", "remove")),
-    ("build cache", "remove"),
+    *(("build cache", "remove"), ("previous spec", "remove")),
 }
 
 
@@ -222,7 +222,7 @@ def _new_tasks(effects, before, after, complete):
             most[effect["owner"]] += effect["count"]
             if effect["action"] in ("move", "evict") and effect["certain"] and complete:
                 for task in (task for task in new if _slot(task) == _slot(before.tasks[effect["id"]])):
-                    host = after.host(task.get("NodeID"))
+                    host = after.host(task.get("NodeID")) if task["Status"]["State"] != "pending" else ""
                     if host == effect["node"] or bool(host) != (effect["action"] == "move"):
                         yield f"{effect['action']} {effect['name']}: the new task is on {host or 'no node'}"
     for service in {*started, *least} - {""}:

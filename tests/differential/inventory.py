@@ -45,6 +45,10 @@ class Inventory:
         # The swarm never completes the rollback of a job, or of a global service without tasks.
         waiting |= {id for id, service in self.services.items() if "JobStatus" in service}
         waiting |= self.services.keys() - {task["ServiceID"] for task in self.tasks.values() if is_active(task)}
+        # Nor that of a global service with a task on a paused node, which keeps its spec.
+        paused = {id for id, node in self.nodes.items() if node["Spec"]["Availability"] == "pause"}
+        kept = (task for task in self.tasks.values() if task.get("NodeID") in paused and is_active(task))
+        waiting |= {task["ServiceID"] for task in kept if not task.get("Slot")}
         for id, service in self.services.items():
             if id not in waiting and service.get("UpdateStatus", {}).get("State") in ("updating", "rollback_started"):
                 busy.append(f"{service['Spec']['Name']} is updating")

@@ -8,15 +8,16 @@ from dataclasses import replace
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.model import Mode, Service, Snapshot
 from backends.state.placement import placement, room
+from backends.state.relations import relations
 
 _REPLACED = (Action.REPLACE, Action.MOVE, Action.EVICT)
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Corrects the effects of an update, where ``service`` has the new spec, for successors that stay pending."""
-    placed = {id: task for id, task in snapshot.tasks.items() if task.service_id == service.id and task.holds_room}
+    """Corrects the effects on one service, given with its new spec, for successors that stay pending."""
+    placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_room}
     replaced = [effect.id for effect in effects if effect.action in _REPLACED and effect.id in placed]
-    if not replaced:
+    if not replaced or not snapshot.nodes:
         return list(effects)
     start_first = any(effect.rollout is not None and effect.rollout.order == "start-first" for effect in effects)
     # A scale-down frees room in either order, and so does a task that is being stopped.

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from backends.change.predict.capacity import with_capacity
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.spec import Spec, as_object
 from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
@@ -286,7 +287,8 @@ def _global(
 
 def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
     """The tasks of a service that stop when a node no longer takes it."""
-    return [task for slot in _slots(service, snapshot) if (task := slot.active) and task.node_id == node_id]
+    tasks = (task for slot in _slots(service, snapshot) for task in slot.tasks)
+    return [task for task in tasks if _is_active(task) and task.node_id == node_id]
 
 
 def moves_away(service: Service) -> bool:
@@ -302,11 +304,14 @@ def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
         matches, slots = _matches(service, node), _slots(service, snapshot)
         here = [slot for slot in slots if (task := slot.holder) is not None and task.node_id == node.id]
         if node.availability == "drain" or (node.availability == "active" and not matches):
-            for task in displaced(service, node.id, snapshot) if here else ():
+            effects: list[PredictedEffect] = []
+            for task in displaced(service, node.id, snapshot):
                 if moves_away(service):
-                    yield from _replaced(next(s for s in here if task in s.tasks), task, service, after, moves=True)
+                    slot = next(slot for slot in slots if task in slot.tasks)
+                    effects += _replaced(slot, task, service, after, moves=True)
                 else:
-                    yield _effect(Action.STOP, task, service, snapshot, delayed=True)
+                    effects.append(_effect(Action.STOP, task, service, snapshot, delayed=True))
+            yield from with_capacity(effects, service, after)
         elif node.takes_tasks and matches and service.mode is Mode.GLOBAL and not here:
             yield from _started(service, node=node.name)
             for slot in slots:
@@ -334,7 +339,7 @@ def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffec
     if paused or not will_restart(service):
         yield _effect(Action.STOP, task, service, snapshot, delayed=True)
     elif will_restart(service, completed=True):
-        yield from _replaced(slot, task, service, snapshot, moves=False)
+        yield from with_capacity(list(_replaced(slot, task, service, snapshot, moves=False)), service, snapshot)
     else:  # it depends on the exit code
         yield _effect(Action.STOP, task, service, snapshot, delayed=True)
         yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))

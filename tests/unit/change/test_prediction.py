@@ -260,3 +260,20 @@ def test_new_tasks_need_room(gib, order, expected) -> None:
 def test_a_global_task_needs_room_on_its_own_node() -> None:
     (text,) = warnings(_reserving(9, mode=Mode.GLOBAL))
     assert text.startswith("No node fits a new task of web (w1: 8 GiB free)")
+
+
+def test_a_drain_counts_the_room_on_other_nodes() -> None:
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], constraints=("node.role==worker",), max_per_node=2)
+    running = by_id(*(task(f"t{slot}", "s-web", slot, node) for slot, node in enumerate(("w1", "w1", "w2"), 1)))
+    snapshot = replace(snapshot, services=by_id(web), tasks=running)
+    effects = tasks.node_changed(changed(snapshot.nodes["w1"], availability="drain"), snapshot)
+    assert [effect.action for effect in effects] == [Action.MOVE, Action.EVICT]
+
+
+def test_a_stopped_task_of_a_paused_node_may_have_no_successor() -> None:
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], constraints=("node.hostname==w1",))
+    nodes = by_id(changed(snapshot.nodes["w1"], availability="pause"))
+    snapshot = replace(snapshot, services=by_id(web), nodes=nodes, tasks=by_id(task("t1", "s-web", 1, "w1")))
+    assert [effect.action for effect in tasks.container_ended("t1", snapshot)] == [Action.EVICT]
