@@ -15,11 +15,12 @@ _REPLACED = (Action.REPLACE, Action.MOVE, Action.EVICT)
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
     """Corrects the effects on one service, given with its new spec, for successors that stay pending."""
-    placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_room}
-    replaced = [effect.id for effect in effects if effect.action in _REPLACED and effect.id in placed]
+    start_first = any(effect.rollout is not None and effect.rollout.order == "start-first" for effect in effects)
+    # With stop-first, nothing is lost where a pending task follows a pending one.
+    placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_room or start_first}
+    replaced = [e.id for e in effects if e.action in _REPLACED and e.id in placed and not e.note]
     if not replaced or not snapshot.nodes:
         return list(effects)
-    start_first = any(effect.rollout is not None and effect.rollout.order == "start-first" for effect in effects)
     # A scale-down frees room in either order, and so does a task that is being stopped.
     freed = {effect.id for effect in effects if effect.action is Action.STOP and not (start_first and effect.delayed)}
     freed |= {id for id, task in placed.items() if task.desired_state != "running"}

@@ -211,7 +211,11 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
         matches = {each.id: _matches(new, snapshot.nodes.get(each.node_id)) for each in tasks}
         clean = [each for each in tasks if not update.is_dirty(each, matches[each.id])]
         task = min(clean or tasks, key=lambda each: each.state != "running")
-        yield from (_effect(Action.STOP, each, new, snapshot, delayed=True) for each in tasks if each is not task)
+        for other in (each for each in tasks if each is not task):
+            # A write that changes nothing leaves the waiting update as it is.
+            effect = replace(_effect(Action.STOP, other, new, snapshot, delayed=True), certain=False)
+            stranded = other.state == "running" and task.state == "pending"
+            yield replace(effect, action=Action.EVICT, note="it is pending now") if stranded else effect
         if not clean:
             effects = _replaced(slot, task, new, snapshot, moves=bool(task.node_id) and not matches[task.id])
             rollout = new.rollback_config if update.rollback else new.update_config
@@ -319,6 +323,11 @@ def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
         elif node.takes_tasks and matches and not (before.takes_tasks and _matches(service, before)):
             pending = sum(task is not None and task.state == "pending" for task in (slot.active for slot in slots))
             yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
+        if node.availability == "active" and matches and service.mode in _GLOBAL:
+            # Any change of a node renews the tasks that wait there for more resources than it has.
+            for slot in here:
+                for task in (task for task in slot.tasks if _is_active(task) and task.state == "pending"):
+                    yield from _maybe(_replaced(slot, task, service, after, moves=False))
 
 
 def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
