@@ -104,6 +104,13 @@ async def _no_room(trial):
     plan = await trial.run("", "service update -d --reserve-memory 0 --update-order start-first pinned")
     assert "starting the new one first" in plan.main[0]
     await trial.run("", "service rm pinned")
+    # WHEN a node that missed an update of a global service is activated THEN the plan names the lost volume
+    await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name agent --mode global {DATABASE}")
+    await trial.run("", "node update --availability pause worker1")
+    await trial.run("", "service update -d --env-add A=1 agent")
+    plan = await trial.run("", "node update --availability active worker1")
+    assert [volume.node for volume in lost_volumes(plan.effects)] == ["worker1"]
+    await trial.run("", "service rm agent")
 
 
 async def _in_use(trial, folder):

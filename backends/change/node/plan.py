@@ -13,6 +13,7 @@ from backends.change.names import find_node
 from backends.change.node.drain import drain
 from backends.change.node.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
+from backends.change.predict.effects import Action
 from backends.change.predict.summary import task_counts, task_summary
 from backends.change.spec import as_object
 from backends.change.steps import Compiled
@@ -40,7 +41,10 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
         if compiled is None:
             lines.append("Tasks whose constraints no longer match move to other nodes.")
         elif not availability:
-            lines.append(f"Because of their constraints, {summary}." if summary else "No task is affected.")
+            actions = {effect.action for effect in compiled.effects if effect.kind == "task"}
+            cause = "their constraints or an outdated spec" if Action.REPLACE in actions else "their constraints"
+            unaffected = "Waiting tasks may start or be replaced." if actions else "No task is affected."
+            lines.append(f"Because of {cause}, {summary}." if summary else unaffected)
         story = _joined(story, Story(f"Label {name}", tuple(lines)))
     return story
 

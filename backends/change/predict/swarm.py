@@ -26,7 +26,7 @@ def node_after(node: Node, spec: Spec) -> Node:
     return changed(node, role=role.lower(), availability=availability.lower(), labels=as_object(spec.get("Labels")))
 
 
-def node_updated(before: Node, after: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
     """A node gets another role, availability or labels."""
     specs = [{"Role": node.role, "Availability": node.availability, "Labels": node.labels} for node in (before, after)]
     if fields := changed_fields(as_object(specs[0]), as_object(specs[1])):
@@ -34,7 +34,6 @@ def node_updated(before: Node, after: Node, snapshot: Snapshot) -> Iterator[Pred
     if before.role != after.role:
         action = Action.PROMOTE if after.role == "manager" else Action.DEMOTE
         yield PredictedEffect(action, "node", before.name, before.id)
-    yield from tasks.node_changed(after, snapshot)
 
 
 def weakened(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:

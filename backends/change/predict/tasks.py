@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from types import MappingProxyType
 
 from backends.change.predict.capacity import with_capacity
 from backends.change.predict.effects import Action, PredictedEffect
@@ -36,6 +37,11 @@ class SpecUpdate:
     templates: Mapping[str, Spec]
     """The task template that each task was created from, by task ID; it may be older than ``before``."""
     rollback: bool = False
+
+    @property
+    def ports_changed(self) -> bool:
+        """Whether the last write changed the endpoint."""
+        return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool:
         """Whether the updater replaces a task (``IsTaskDirty``)."""
@@ -136,9 +142,11 @@ def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """The past tasks that one more task pushes out of a slot's history."""
     limit = _history_limit(slot.service, snapshot)
     past = [task for task in slot.tasks if not _is_active(task)]
-    yield from _maybe(
-        _deleted(past[: max(0, len(slot.tasks) + 1 - limit)] if limit >= 0 else (), slot.service, snapshot)
-    )
+    # A pending global task may be renewed several times, and a slot with two active tasks is reaped late.
+    waiting = sum(task.state == "pending" and bool(task.node_id) for task in slot.tasks)
+    crowded = waiting or len(slot.tasks) - len(past) > 1
+    excess = len(past) if crowded else max(0, len(slot.tasks) + 1 - limit)
+    yield from _maybe(_deleted(past[:excess] if limit >= 0 else (), slot.service, snapshot))
 
 
 def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
@@ -198,6 +206,26 @@ def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
         yield from _deleted(slot.tasks, service, snapshot)
 
 
+def _rolled(
+    slot: _Slot, holder: Task, service: Service, update: SpecUpdate, snapshot: Snapshot
+) -> Iterator[PredictedEffect]:
+    """Brings a slot to the spec of ``service``. An unfinished start-first update leaves two tasks in a slot; one that
+    needs no replacement is kept."""
+    tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
+    matches = {task.id: _matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
+    clean = [task for task in tasks if not update.is_dirty(task, matches[task.id])]
+    kept = min(clean or tasks, key=lambda task: task.state != "running")
+    for other in (task for task in tasks if task is not kept):
+        # Not certain: a write that changes nothing leaves the waiting update as it is.
+        effect = replace(_effect(Action.STOP, other, service, snapshot, delayed=True), certain=False)
+        stranded = other.state == "running" and kept.state == "pending"
+        yield replace(effect, action=Action.EVICT, note="it is pending now") if stranded else effect
+    if not clean:
+        yield from _replaced(slot, kept, service, snapshot, moves=bool(kept.node_id) and not matches[kept.id])
+    elif len(tasks) > 1:
+        yield from _reaped(slot, snapshot)
+
+
 def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """The tasks of a service that is written. Even an unchanged spec resumes a paused update, and runs a job again."""
     slots = _slots(old, snapshot)
@@ -206,20 +234,8 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
         return slot.active if update.rollback else slot.holder
 
     def rolled(slot: _Slot, task: Task) -> Iterator[PredictedEffect]:
-        # An unfinished start-first update leaves two tasks in a slot; one that needs no replacement is kept.
-        tasks = [each for each in slot.tasks if _is_active(each)] or [task]
-        matches = {each.id: _matches(new, snapshot.nodes.get(each.node_id)) for each in tasks}
-        clean = [each for each in tasks if not update.is_dirty(each, matches[each.id])]
-        task = min(clean or tasks, key=lambda each: each.state != "running")
-        for other in (each for each in tasks if each is not task):
-            # A write that changes nothing leaves the waiting update as it is.
-            effect = replace(_effect(Action.STOP, other, new, snapshot, delayed=True), certain=False)
-            stranded = other.state == "running" and task.state == "pending"
-            yield replace(effect, action=Action.EVICT, note="it is pending now") if stranded else effect
-        if not clean:
-            effects = _replaced(slot, task, new, snapshot, moves=bool(task.node_id) and not matches[task.id])
-            rollout = new.rollback_config if update.rollback else new.update_config
-            yield from (replace(effect, rollout=rollout) for effect in effects)
+        rollout = new.rollback_config if update.rollback else new.update_config
+        return (replace(effect, rollout=rollout) for effect in _rolled(slot, task, new, update, snapshot))
 
     if old.is_job:
         yield PredictedEffect(Action.RESTART, "service", old.name, old.id, note="every update runs a job again")
@@ -300,9 +316,23 @@ def moves_away(service: Service) -> bool:
     return service.mode not in _GLOBAL and will_restart(service)
 
 
-def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
+    """The global services that were written after one of their tasks on an active node was created."""
+    services = (service for service in snapshot.services.values() if service.mode is Mode.GLOBAL and node.takes_tasks)
+    return [
+        service
+        for service in services
+        for slot in _slots(service, snapshot)
+        if slot.tasks[0].node_id == node.id and (slot.tasks[0].created or 0.0) < (service.updated or float("inf"))
+    ]
+
+
+def node_changed(
+    node: Node, snapshot: Snapshot, current: Mapping[str, SpecUpdate] = MappingProxyType({})
+) -> Iterator[PredictedEffect]:
     """The tasks that stop, move or start when a node gets another availability, role or labels; ``node`` is as it will
-    be. A paused node keeps its tasks, whatever their constraints say."""
+    be. A paused node keeps its tasks, whatever their constraints say. ``current`` has the unchanged specs of the
+    ``possibly_outdated`` services, by ID."""
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
         matches, slots = _matches(service, node), _slots(service, snapshot)
@@ -314,7 +344,8 @@ def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
                     slot = next(slot for slot in slots if task in slot.tasks)
                     effects += _replaced(slot, task, service, after, moves=True)
                 else:
-                    effects.append(_effect(Action.STOP, task, service, snapshot, delayed=True))
+                    effect = _effect(Action.STOP, task, service, snapshot, delayed=True)
+                    effects.append(replace(effect, certain=not (service.is_job and task.state == "pending")))
             yield from with_capacity(effects, service, after)
         elif node.takes_tasks and matches and service.mode is Mode.GLOBAL and not here:
             yield from _started(service, node=node.name)
@@ -323,11 +354,24 @@ def node_changed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
         elif node.takes_tasks and matches and not (before.takes_tasks and _matches(service, before)):
             pending = sum(task is not None and task.state == "pending" for task in (slot.active for slot in slots))
             yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
-        if node.availability == "active" and matches and service.mode in _GLOBAL:
-            # Any change of a node renews the tasks that wait there for more resources than it has.
+        if node.takes_tasks and matches and service.mode in _GLOBAL:
             for slot in here:
-                for task in (task for task in slot.tasks if _is_active(task) and task.state == "pending"):
-                    yield from _maybe(_replaced(slot, task, service, after, moves=False))
+                effects = list(_reconciled(slot, current.get(service.id), after, resumed=not before.takes_tasks))
+                effects = with_capacity(effects, service, after)
+                yield from _maybe(iter(effects)) if node == before else effects
+
+
+def _reconciled(
+    slot: _Slot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
+) -> Iterator[PredictedEffect]:
+    """Any change of a node replaces its outdated global tasks at once, even those that a paused update has left."""
+    service, task = slot.service, slot.holder
+    assert task is not None
+    if spec is not None and (effects := list(_rolled(slot, task, service, spec, snapshot))):
+        yield from effects
+    elif task.state == "pending" or (resumed and spec is not None and spec.ports_changed):
+        # A task that waits for more resources than the node has is renewed, and no task shows its ports.
+        yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
 
 
 def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:

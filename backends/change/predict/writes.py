@@ -76,7 +76,7 @@ class _Predictor:
             case "containers":
                 effects = await self._container(act, name, params, step)
             case "nodes":
-                effects = list(self._node_write(act, name, body))
+                effects = await self._node_write(act, name, body)
             case "swarm":
                 effects = await self._swarm(act, params, body)
             case "images":
@@ -118,18 +118,8 @@ class _Predictor:
             return [PredictedEffect(Action.REMOVE, "service", old.name, old.id), *tasks.removed(old, snapshot)]
         before, rollback = self._before.get(name, {}), params.get("rollback") == "previous"
         old = old or subject(before, name).service
-        stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
-        previous = as_object(nested(stored, "PreviousSpec"))
-        after = (previous or before) if rollback else body
-        listed = await self._inspector.objects(f"/tasks{query(filters=filters(service=[name]))}")
-        version = self._inspector.engine.api_version
-        templates = {
-            str(task.get("ID")): normalized({"TaskTemplate": task["Spec"]}, version)["TaskTemplate"]
-            for task in listed
-            if task.get("Spec")
-        }
-        before, after, previous = (normalized(spec, version) for spec in (before, after, previous))
-        update = tasks.SpecUpdate(before, after, previous, templates, rollback)
+        update = await self._spec_update(name, before, body, rollback=rollback)
+        before, after, previous = update.before, update.after, update.previous
         new = self._written(after, old.id)
         effects = with_capacity(list(tasks.updated(old, new, update, snapshot)), new, snapshot)
         effects += [
@@ -145,6 +135,24 @@ class _Predictor:
         if rollback and old.is_rolled_back:
             effects.append(PredictedEffect(Action.REVERT, "service", old.name, old.id))
         return effects
+
+    async def _spec_update(
+        self, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
+    ) -> tasks.SpecUpdate:
+        """Reads the previous spec and the tasks' templates. Specs that are not given are the stored one."""
+        stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
+        previous = as_object(nested(stored, "PreviousSpec"))
+        before = as_object(nested(stored, "Spec")) if before is None else before
+        after = (previous or before) if rollback else before if after is None else after
+        listed = await self._inspector.objects(f"/tasks{query(filters=filters(service=[name]))}")
+        version = self._inspector.engine.api_version
+        templates = {
+            str(task.get("ID")): normalized({"TaskTemplate": task["Spec"]}, version)["TaskTemplate"]
+            for task in listed
+            if task.get("Spec")
+        }
+        before, after, previous = (normalized(spec, version) for spec in (before, after, previous))
+        return tasks.SpecUpdate(before, after, previous, templates, rollback)
 
     def _written(self, spec: Spec, id: str = "") -> Service:
         service = subject(spec, id).service
@@ -163,19 +171,22 @@ class _Predictor:
         details = as_object(details) or {"Name": name, "State": {"Running": True}}
         return list(containers.acted(act, params, as_object(step.body), details, self._snapshot))
 
-    def _node_write(self, act: str, name: str, body: Spec) -> Iterator[PredictedEffect]:
+    async def _node_write(self, act: str, name: str, body: Spec) -> list[PredictedEffect]:
         snapshot = self._snapshot
         node = find_node(snapshot, name)
         if node is None:
-            yield PredictedEffect(Action.UNKNOWN, "node", name, note="the node is not listed")
-        elif act == "remove":
-            yield from swarm.node_removed(node, snapshot)
-        else:
-            after = swarm.node_after(node, body)
-            yield from swarm.node_updated(node, after, snapshot)
-            self._promoted += [node] if (node.role, after.role) == ("worker", "manager") else []
-            yield from swarm.weakened(self._promoted, self._inspector.snapshot)
-            self._snapshot = replace(snapshot, nodes={**snapshot.nodes, node.id: after})
+            return [PredictedEffect(Action.UNKNOWN, "node", name, note="the node is not listed")]
+        if act == "remove":
+            return list(swarm.node_removed(node, snapshot))
+        after = swarm.node_after(node, body)
+        current = {each.id: await self._spec_update(each.id) for each in tasks.possibly_outdated(after, snapshot)}
+        self._promoted += [node] if (node.role, after.role) == ("worker", "manager") else []
+        self._snapshot = replace(snapshot, nodes={**snapshot.nodes, node.id: after})
+        return [
+            *swarm.node_updated(node, after),
+            *tasks.node_changed(after, snapshot, current),
+            *swarm.weakened(self._promoted, self._inspector.snapshot),
+        ]
 
     async def _swarm(self, act: str, params: Mapping[str, str], body: Spec) -> list[PredictedEffect]:
         effects: Iterable[PredictedEffect]
