@@ -367,10 +367,11 @@ def _reconciled(
     """Any change of a node replaces its outdated global tasks at once, even those that a paused update has left."""
     service, task = slot.service, slot.holder
     assert task is not None
-    if spec is not None and (effects := list(_rolled(slot, task, service, spec, snapshot))):
-        yield from effects
-    elif task.state == "pending" or (resumed and spec is not None and spec.ports_changed):
-        # A task that waits for more resources than the node has is renewed, and no task shows its ports.
+    effects = list(_rolled(slot, task, service, spec, snapshot)) if spec is not None else []
+    yield from effects
+    # A task that waits for more resources than the node has is renewed, and no task shows its ports.
+    doubtful = task.state == "pending" or (resumed and spec is not None and spec.ports_changed)
+    if doubtful and all(effect.id != task.id for effect in effects):
         yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
 
 
