@@ -44,8 +44,8 @@ def huge_frame() -> Iterator[bytes]:
 
 
 def huge_terminal_message() -> Iterator[bytes]:
-    yield chunked(STAMP + b"x")
-    yield from [chunked(b"x" * MIB)] * 64
+    yield chunked(STAMP + b"x" * MIB)  # a short chunk that arrives alone would be a complete message
+    yield from [chunked(b"x" * MIB)] * 63
     yield chunked(b"\n", LAST)
 
 
