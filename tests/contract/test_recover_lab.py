@@ -34,19 +34,33 @@ class Deploy:
 
     async def relay(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         responses, requests = await asyncio.open_unix_connection(str(self.lab.manager.socket))
-        await asyncio.gather(self._copy(reader, requests), self._copy(responses, writer))
+        responded = asyncio.Event()
+        await asyncio.gather(self._requests(reader, requests, responded), self._responses(responses, writer, responded))
 
-    async def _copy(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _requests(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, responded) -> None:
+        was_held = False
+        with contextlib.closing(writer):
+            with contextlib.suppress(OSError):
+                while data := await reader.read(65536):
+                    if data.startswith(b"POST ") and b"/services/create" in data:
+                        self._creates += 1
+                        if self._creates == 2:
+                            self.held.set()
+                            await self.release.wait()
+                            if self.drop:
+                                return
+                            was_held = True
+                            responded.clear()
+                    writer.write(data)
+            if was_held:  # the engine cancels a request whose connection is closed
+                await responded.wait()
+
+    async def _responses(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, responded) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError):
             while data := await reader.read(65536):
-                if data.startswith(b"POST ") and b"/services/create" in data:
-                    self._creates += 1
-                    if self._creates == 2:
-                        self.held.set()
-                        await self.release.wait()
-                        if self.drop:
-                            return
+                responded.set()
                 writer.write(data)
+        responded.set()
 
     async def start(self, *words: str, output: int, cwd: Path) -> asyncio.subprocess.Process:
         environ = {**os.environ, "XDG_STATE_HOME": str(self.folder), "PYTHONPATH": str(ROOT)}

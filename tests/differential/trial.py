@@ -19,7 +19,7 @@ from tests.differential import inventory
 from tests.differential.commands import add_database_image
 from tests.differential.compare import mismatches
 from tests.lab import lab as labs
-from tests.lab.engine_api import EngineError
+from tests.lab.engine_api import EngineError, wait_for
 from tests.lab.images import BOX
 from tests.lab.spec import LabSpec
 from tests.lab.swarm import opened
@@ -118,6 +118,8 @@ async def own_lab(name, owner):
     lab = labs.up(LabSpec(name, sample=False), owner=owner)
     try:
         add_database_image(lab)
+        for node in lab.engines:  # a node creates it a moment after it has joined
+            wait_for(lambda node=node: "docker_gwbridge" in str(node.api("GET", "/networks")), "docker_gwbridge", 60)
         async with opened(lab) as (cluster, _):
             async with asyncio.timeout(90):
                 while len(cluster.snapshot.engines) < len(lab.nodes) - 1:
