@@ -149,6 +149,8 @@ class ChangeWatcher:
         """Since when something has been so: ``seen``, ``full``, ``stopped``, ``waits``, ``silent``."""
         self._ended: Convergence | None = None
         self._freshness = _Freshness(target)
+        self._live = frozenset[str]()
+        """IDs of the tasks that were running in the last snapshot."""
 
     @property
     def elapsed(self) -> float:
@@ -171,6 +173,11 @@ class ChangeWatcher:
     def _judged(self, snapshot: Snapshot, now: float) -> Convergence:
         if isinstance(self.target, NodeWatch):
             return self._heard(self._if_fresh(judge_node(self.target, snapshot), snapshot), snapshot, now)
+        tasks = relations(snapshot).tasks_of(self.target.service_id)
+        live = frozenset(task.id for task in tasks if task.state == task.desired_state == "running")
+        if self._live - live:  # a task may end and be replaced between two snapshots
+            self._since.pop("full", None)
+        self._live = live
         steady = now - self._since.get("full", now)
         service = snapshot.services.get(self.target.service_id)
         if service is not None and service.version > self.target.version:
