@@ -507,3 +507,12 @@ def test_what_to_watch_comes_from_what_was_sent() -> None:
     )
     assert watches(outcome, Compiled(created, ()), snapshot) == (Watch("abc", replaces=False),)
     assert watches(replace(outcome, state=OutcomeState.UNKNOWN), Compiled(created, ()), snapshot) == ()
+
+
+@pytest.mark.parametrize(("second", "result"), [("new2", Progress.CONVERGED), ("new3", Progress.WORKING)])
+def test_a_task_that_is_replaced_between_two_looks_has_not_stayed_up(second: str, result: Progress) -> None:
+    hand: Any = Hand(_world(*NEW_TASKS))
+    watcher = ChangeWatcher(CREATE, hand)
+    assert watcher.look(_world(*NEW_TASKS)).progress is Progress.WORKING
+    hand.pass_time(6.0)
+    assert watcher.look(_world(NEW_TASKS[0], task(second, "s-web", 2, "w1", created=NOW))).progress is result
