@@ -73,6 +73,7 @@ async def test_a_passphrase_is_asked_once_for_a_key_however_many_nodes_want_it(t
             # WHEN both need it
             await until(lambda: first.report.phase is second.report.phase is LinkPhase.ASKING)
             # THEN there is one question, and no connection is kept waiting for its answer
+            await until(lambda: bool(person.asked))
             assert [question.kind for question in person.asked] == [QuestionKind.PASSPHRASE]
             await until(lambda: not one.connections and not two.connections)
             person.go.set()
