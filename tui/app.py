@@ -12,6 +12,7 @@ from importlib import import_module
 from rich.console import RenderableType
 from textual.app import App, SystemCommand
 from textual.command import Provider
+from textual.dom import NoScreen
 from textual.driver import Driver
 from textual.events import Event, Key, MouseEvent, Paste
 from textual.screen import Screen
@@ -228,7 +229,7 @@ class DnetApp(App[object], inherit_bindings=False):
             if link.state is not LinkState.LIVE:
                 self.use_demo(no_engine(link.endpoint or self.session.endpoint, link.problem))
                 return
-        if self.main.is_mounted:
+        if self._has_screen:
             self.main.frame(frame)
             paint_now(self.main)
             self._shown(frame.moment)
@@ -254,7 +255,12 @@ class DnetApp(App[object], inherit_bindings=False):
             self.call_after_refresh(self.session.shown)
 
     def _tick(self, now: float) -> bool:
-        return self.main.tick(now) if self.main.is_mounted else False
+        return self.main.tick(now) if self._has_screen else False
+
+    @property
+    def _has_screen(self) -> bool:
+        """Textual dismantles the screen on exit before ``on_unmount`` can stop the updates."""
+        return self.is_running and self.main.is_mounted
 
     # Another session
 
@@ -342,6 +348,9 @@ class DnetApp(App[object], inherit_bindings=False):
     def _handle_exception(self, error: Exception) -> None:
         """An error of ours in a handler: written to the log and said, and the work goes on. Under a test driver it
         is raised; where it comes again and again, or before there is a screen, the program ends with it."""
+        if isinstance(error, NoScreen) and not self.is_running:
+            _log.debug("a timer fired while the screen was dismantled", exc_info=error)
+            return
         self._errors += 1
         if self.is_headless:
             super()._handle_exception(error)

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
+from textual.events import Callback
 from textual.pilot import Pilot
 
 from backends.model import EMPTY, Changes, Key, Kind, Link, LinkState
@@ -132,6 +133,22 @@ async def test_quitting_closes_the_connection() -> None:
         await until(pilot, lambda: not app.is_running)
     # THEN nothing is left open
     assert cluster_of(app).closed
+
+
+async def test_updates_and_timers_that_fire_during_exit_do_not_crash(monkeypatch: pytest.MonkeyPatch) -> None:
+    app = make_app(view="services")
+    async with app.run_test(size=(120, 36)) as pilot:
+        await until(pilot, shows(app, "shop/web:1"))
+        close_screens = app._close_all
+
+        async def close_then_fire() -> None:
+            await close_screens()
+            app._bridge.flush(whole=True)
+            app.main._next_callbacks.append(Callback(app.main._watch_now))
+            await app.main._flush_next_callbacks()
+
+        monkeypatch.setattr(app, "_close_all", close_then_fire)
+    assert (app._exception, app.crash) == (None, None)
 
 
 async def test_an_action_that_fails_is_said_and_the_app_lives() -> None:
