@@ -152,6 +152,8 @@ def _of_service(snapshot: Snapshot, key: Key, name: str, reaching: bool) -> tupl
             return f"{name} runs on {why_not_reached(snapshot, away.pop(), False)}"
         where = listing(sorted(snapshot.node_name(node_id) for node_id in away))
         return f"{name} runs on {where}, which are not reached from here"
+    if service.running and unread(snapshot, key):
+        return f"the tasks of {name} are not listed yet; select it in Services and try again"
     if service.running:
         return f"{name} has no replica on a node that is reached from here"
     return f"no replica of {name} runs"
