@@ -157,10 +157,14 @@ _BARE_LOGIN = re.compile(
     r"""(?<![^="'(,])(?!mailto:|jdbc:)([\w.-]++:)[^\s"']{1,256}(?=@(?!sha\d{3}:)[\w\[(/$])"""
     r"""|(?<=:)((?:thin|oci):[\w.-]++/)[^\s']{1,256}(?=@)"""
 )
+#: The rules of a Redis user, up to a ``>password``: in an ACL file, after ``--user`` or ``ACL SETUSER``.
+_ACL_RULES = r"""(?i:\b(?:set)?user)["']?,? ++[^\s>]{1,256}+ ++["']?on["']?,? ++(?:[^\s>;|]{1,256}+ ++){0,5}+"""
+_BEFORE_ACL_PASSWORD = re.compile(rf"{_ACL_RULES}(?:>\S++ ++)*+\Z")
 #: Secrets that are known by their form; the first group stays.
 _BY_FORM = (
     re.compile(r"()SWM(?:TKN|KEY)-[\w-]++"),
     re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
+    re.compile(rf"""({_ACL_RULES}["'\\]?>)[^\s"']++(?: ++>[^\s"']++)*+"""),
     re.compile(r"(\bBearer )[\w.~+/=-]++"),
     re.compile(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
     re.compile(r"""((?<![^\s"'=])pass:)[^\s"']++"""),
@@ -231,7 +235,8 @@ def redacted_words(words: Iterable[str]) -> list[str]:
             result.append(HIDDEN)
             hide = False
             continue
-        option = options.attached(word)
+        is_acl_password = word.startswith(">") and len(word) > 1 and _BEFORE_ACL_PASSWORD.search(before)
+        option = ">" if is_acl_password else options.attached(word)
         is_secret = option and not _is_port_mapping(option, word[len(option) :])
         result.append(f"{option}{HIDDEN}" if is_secret else redacted_word(word))
         hide = bool(_NAME.fullmatch(word)) and options.takes_secret(word)

@@ -73,6 +73,9 @@ PLACES = [
     ("environment:\n  SECRET_KEY_BASE: {}", " /@,;&=:"),
     ("auth:\n  token: {}", " /@,;&=:"),
     ("port 6379\nrequirepass {}", "/@+="),
+    ("user default on >{} ~* +@all", "/@+=:"),
+    ("redis-cli ACL SETUSER app on '~app:*' +get '>{}'", "/@+=:"),
+    ('["redis-server", "--user", "app", "on", ">{}", "+@all"]', "/@+=:"),
     ("CREATE USER a IDENTIFIED BY '{}';", " /@,;&=:"),
     ("alter role a with password '{}';", " /@,;&=:"),
     ("curl -H X-Api-Key:{} localhost", "/+="),
@@ -128,10 +131,17 @@ def test_no_part_of_a_planted_secret_survives(place: str, characters: str) -> No
         ("--args 'redis-server --requirepass a' web", "--args 'redis-server --requirepass ***' web"),
         ("--env 'PASSWORD=a b' --env B=1", "--env 'PASSWORD=***' --env B=1"),
         ("HTTP_PROXY=http://bob:a@proxy:3128, and more", "HTTP_PROXY=http://bob:***@proxy:3128, and more"),
+        ("user app on >a >b ~* +@all", "user app on >*** ~* +@all"),
+        ("adduser app; su --user app id >out", "adduser app; su --user app id >out"),
     ],
 )
 def test_the_text_around_a_secret_stays(text: str, expected: str) -> None:
     assert redacted_text(text) == expected
+
+
+def test_a_redis_acl_password_is_hidden_in_an_argument_list() -> None:
+    words = ["redis-server", "--user", "app", "on", ">a b", ">c", "+@all"]
+    assert redacted_words(words) == ["redis-server", "--user", "app", "on", ">***", ">***", "+@all"]
 
 
 @pytest.mark.parametrize(
