@@ -134,7 +134,7 @@ async def _objects(trial, folder):
     for noun in ("secret", "config"):
         await trial.run("", f"{noun} create x {folder / 'content'}")
         await trial.run("", f"{noun} rm x")
-    for noun in ("network", "volume"):
+    for noun in ("network", "volume", "container", "image"):
         plan = await trial.run("worker2", f"{noun} rm -f nope")
         assert list(warnings(plan.effects)) == [f"There is no {noun} nope; --force ignores that."]
     for line in (

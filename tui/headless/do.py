@@ -130,7 +130,8 @@ def _agreed_by_name(plan: Plan, given: Arguments) -> bool:
             raise UsageError(f"--confirm has to be {plan.typed}, since {why}")
         return True
     if not _is_terminal():
-        raise UsageError(f"{plan.title}: {why}; it needs --confirm {plan.typed}, not --yes")
+        instead = ", not --yes" if given.yes else ""
+        raise UsageError(f"{plan.title}: {why}; it needs --confirm {plan.typed}{instead}")
     _note_plan(plan)
     return _ask(f"{why[0].upper()}{why[1:]}. Type {plan.typed}: ", exactly=True) == plan.typed
 

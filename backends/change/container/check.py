@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from backends.change.container.plan import containers
 from backends.change.container.requests import ContainerRemove, ContainerRename, ContainerUpdate
 from backends.change.diagnostic import Diagnostic, error, warning
-from backends.change.names import find_container, unknown
+from backends.change.names import find_container, matching, unknown
 from backends.change.request import ManyNamed
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Kind, Snapshot
@@ -34,9 +34,12 @@ def states(wrong: frozenset[str] = frozenset(), instead: str = "") -> Callable[.
 
 def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """``docker rm``."""
-    yield from unknown(request.names, snapshot, Kind.CONTAINER)
+    force = request.options.flag("force")
+    # --force ignores a missing container, but not an ambiguous name.
+    required = [name for name in request.names if not force or matching(snapshot, Kind.CONTAINER, name)]
+    yield from unknown(required, snapshot, Kind.CONTAINER)
     for one in containers(request.names, snapshot):
-        if one.state in RUNNING and not request.options.flag("force"):
+        if one.state in RUNNING and not force:
             yield error(f"{one.name} runs.", "CONTAINER", "stop it first, or add --force")
 
 

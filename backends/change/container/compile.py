@@ -68,7 +68,7 @@ async def remove(request: ContainerRemove, recorder: Recorder, around: Surroundi
     flags = {"force": "force", "link": "link", "volumes": "v"}
     given = {short: "1" for name, short in flags.items() if request.options.flag(name)}
     for name in request.names:
-        recorder.write("DELETE", f"{path_of(name)}{query(**given)}")
+        recorder.write("DELETE", f"{path_of(name)}{query(**given)}", may_lack="force" in given)
 
 
 async def rename(request: ContainerRename, recorder: Recorder, around: Surroundings) -> None:

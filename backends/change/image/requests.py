@@ -130,7 +130,7 @@ async def remove(request: ImageRemove, recorder: Recorder, around: Surroundings)
     for name in request.names:
         if not name.strip():
             raise refuse("invalid image name or ID: value is empty", "IMAGE", "the name of an image")
-        recorder.write("DELETE", f"/images/{image_segments(name)}{tail}")
+        recorder.write("DELETE", f"/images/{image_segments(name)}{tail}", may_lack=request.options.flag("force"))
 
 
 async def tag(request: ImageTag, recorder: Recorder, around: Surroundings) -> None:

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum, StrEnum
 
 from backends.api import Json
 from backends.model import RolloutConfig
-
-#: Note of the removal of an object that is not there.
-MISSING = "it does not exist"
 
 
 class Danger(IntEnum):
@@ -38,7 +35,8 @@ class Action(StrEnum):
     MOVE = "move"
     """A new task takes the slot on another node."""
     EVICT = "evict"
-    """The task has to leave its node, and its successor stays pending."""
+    """The task has to leave its node, and its successor stays pending; ``note`` gives the reason where the task
+    itself could have stayed."""
     ABANDON = "abandon"
     """A local volume or bind mount stays on the node that its task leaves."""
     UNMOUNT = "unmount"
@@ -92,6 +90,8 @@ class PredictedEffect:
     """True where the container and its anonymous volumes stay until the task leaves the task history."""
     recoverable: bool = False
     """True for a removed object that can be had again, or that only takes up room."""
+    missing: bool = False
+    """True for the forced removal of an object that does not exist."""
     note: str = ""
     container: str = ""
     """ID of the container that is discarded with its anonymous volumes."""
@@ -114,6 +114,10 @@ class PredictedEffect:
         if self.action is Action.CHANGE:
             return Danger.STOPS if "EncryptionConfig.AutoLockManagers" in self.fields else Danger.NONE
         return Danger.LOSES if self.action in _LOSING else Danger.NONE if self.action in _ADDING else Danger.STOPS
+
+    def as_missing(self) -> PredictedEffect:
+        """This removal, for an object that does not exist."""
+        return replace(self, missing=True, certain=False, note="it does not exist")
 
     def as_json(self) -> dict[str, Json]:
         """The effect as ``plan --json`` prints it."""

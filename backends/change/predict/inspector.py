@@ -23,6 +23,8 @@ class Inspector:
     def __init__(self, snapshot: Snapshot, engine: Lookup, engine_of: EngineOf | None = None) -> None:
         self.snapshot, self.engine, self._engine_of = snapshot, engine, engine_of
         self._responses: dict[tuple[str, str], Any] = {}
+        self._unreadable: set[str] = set()
+        """Nodes whose volumes could not be listed; a plan waits for each only once."""
 
     async def read(self, path: str, node_id: str = "") -> Any:
         """The response to a GET, ``None`` for a missing object. Raises ``BackendError``."""
@@ -56,6 +58,16 @@ class Inspector:
         except ApiError:  # no valid reference
             return None
         return tuple(as_object(nested(image, "Config", "Volumes"))) if image else None
+
+    async def volumes(self, node_id: str) -> dict[str, Spec] | None:
+        """The volumes of a node by name; ``None`` where that node cannot be read."""
+        if node_id not in self._unreadable:
+            try:
+                listed = nested(await self.read("/volumes", node_id), "Volumes") or ()
+                return {str(volume.get("Name")): volume for volume in map(as_object, listed)}
+            except BackendError:
+                self._unreadable.add(node_id)
+        return None
 
     async def reachable(self, path: str, node_id: str) -> list[Spec] | None:
         """The members of a listing of any node; ``None`` where that node cannot be read."""

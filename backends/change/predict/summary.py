@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from backends.change.predict.effects import MISSING, Action, PredictedEffect
+from backends.change.predict.effects import Action, PredictedEffect
 from backends.state.wording import listing, plural
 
 _TASK_VERBS = {
@@ -67,13 +67,13 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         else:
             yield f"{'Deletes' if any(v.certain for v in group) else 'May delete'} {what}: {its} data is lost."
     for effect in effects:
-        if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note:
+        if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note and not effect.missing:
             yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."
         elif effect.kind == "previous spec":
             yield f"The last update of {effect.name} is paused: after this write, a rollback returns to its spec."
         elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
             yield f"{effect.name} runs on outside the swarm's control. docker service update --force restarts tasks."
-        elif effect.note == MISSING:
+        elif effect.missing:
             yield f"There is no {effect.kind} {effect.name}; --force ignores that."
         elif effect.action is Action.UNMOUNT:
             yield f"{effect.owner} no longer mounts {effect.name}: it runs without the data that was in {effect.path}."

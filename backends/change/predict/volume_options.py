@@ -13,7 +13,6 @@ from backends.change.service.check import subject
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled, segment
-from backends.errors import BackendError
 from backends.model import STACK_LABEL
 from backends.state.wording import listing
 
@@ -35,7 +34,7 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
     """Adds a warning for each existing volume that differs from its mount. Only reads. Raises ``BackendError``."""
     mounts = await _mounts(compiled, inspector)
     node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))
-    volumes = dict(zip(node_ids, await asyncio.gather(*(_volumes(id, inspector) for id in node_ids)), strict=True))
+    volumes = dict(zip(node_ids, await asyncio.gather(*map(inspector.volumes, node_ids)), strict=True))
     # Node names by volume and differences; ``None`` for nodes that cannot be read.
     groups: dict[tuple[str, str | None], set[str]] = {}
     for mount in mounts:
@@ -54,15 +53,6 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
     ]
     names = dict.fromkeys(f"volume {name}" for name, _ in groups)
     return replace(compiled, warnings=(*compiled.warnings, *warnings), ignored=(*compiled.ignored, *names))
-
-
-async def _volumes(node_id: str, inspector: Inspector) -> dict[str, Spec] | None:
-    """The volumes of a node by name; ``None`` if it cannot be read."""
-    try:
-        response = await inspector.read("/volumes", node_id)
-    except BackendError:
-        return None
-    return {str(volume.get("Name")): volume for volume in map(as_object, nested(response, "Volumes") or ())}
 
 
 async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_Mount]:

@@ -10,8 +10,8 @@ from backends.change.image.removal import ImageStore, can_be_pulled
 from backends.change.names import find, find_image, find_network, find_node, find_service
 from backends.change.predict import containers, swarm, tasks, volumes
 from backends.change.predict.capacity import with_capacity
-from backends.change.predict.effects import MISSING, Action, PredictedEffect, changed_fields
-from backends.change.predict.existing_data import ExistingData
+from backends.change.predict.effects import Action, PredictedEffect, changed_fields
+from backends.change.predict.existing_data import missed_data
 from backends.change.predict.in_use import unless_in_use
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import subject
@@ -60,7 +60,6 @@ class _Predictor:
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
         """Services as the writes so far leave them."""
-        self._existing_data = ExistingData(inspector)
         self._promoted: list[Node] = []
         self._images: ImageStore | None = None
         self._new_containers: dict[str, str] = {}
@@ -102,7 +101,7 @@ class _Predictor:
         """Adds what the nodes tell about the volumes that a service begins to use, in place of what was assumed."""
         old = self._snapshot.services.get(service.id)
         in_use = tasks.volumes_in_use(old, self._snapshot) if old is not None else ()
-        missed = await self._existing_data.missed(service, in_use, self._snapshot)
+        missed = await missed_data(service, in_use, self._snapshot, self._inspector)
         known = {(effect.action, effect.kind, effect.name) for effect in missed}
         return [*(effect for effect in effects if (effect.action, effect.kind, effect.name) not in known), *missed]
 
@@ -167,6 +166,8 @@ class _Predictor:
             return [PredictedEffect(Action.START, "container", self._new_containers[name], node=self._node)]
         known = find(self._snapshot, Kind.CONTAINER, name)
         details = await self._inspector.read(f"/containers/{segment(known.id if known is not None else name)}/json")
+        if known is None and details is None and act == "remove" and params.get("force"):
+            return [PredictedEffect(Action.REMOVE, "container", name, node=self._node).as_missing()]
         # What the engine does not show is taken to be running: that is the case with the most effects.
         details = as_object(details) or {"Name": name, "State": {"Running": True}}
         return list(containers.acted(act, params, as_object(step.body), details, self._snapshot))
@@ -232,6 +233,8 @@ class _Predictor:
             force, prune = bool(params.get("force")), not params.get("noprune")
             store = self._images = self._images or ImageStore(snapshot, force=force, prune_parents=prune)
             untagged, deleted = len(store.untagged), len(store.deleted)
+            if force and name in self._request.subjects and not ImageStore(snapshot).resolve(name)[0]:
+                yield PredictedEffect(Action.REMOVE, "image", name, node=node).as_missing()
             store.remove(name)
             yield from (PredictedEffect(Action.UNTAG, "image", tag, node=node) for tag in store.untagged[untagged:])
             # Parents come back with the image that had them.
@@ -265,7 +268,7 @@ class _Predictor:
             effect = PredictedEffect(Action.REMOVE, kind, known.name if known is not None else name, id, node)
             listed = kind in self._snapshot.listed or (kind, self._snapshot.node_id) in self._snapshot.listed_on
             if act == "remove" and known is None and listed and name in self._request.subjects:  # with --force
-                effect = replace(effect, certain=False, note=MISSING)
+                effect = effect.as_missing()
             if act == "update":
                 labels = [{"Labels": spec.get("Labels")} for spec in (self._before.get(name, {}), body)]
                 effect = replace(effect, action=Action.CHANGE, fields=changed_fields(labels[0], labels[1]))

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from backends.change.predict.effects import MISSING
 from backends.change.request import Request
 from backends.change.run.journal import Ending
 from backends.change.run.outcome import Outcome, OutcomeState
@@ -72,7 +71,7 @@ def end_of(compiled: Compiled, outcome: Outcome, standings: Sequence[Convergence
     completed = sum(standing.completed for standing in standings)
     took += f"; {plural(completed, 'task')} completed" if completed else ""
     took += "".join(f"; {standing.note}" for standing in standings if standing.note)
-    if missing := [effect.name for effect in compiled.effects if effect.note == MISSING]:
+    if missing := [effect.name for effect in compiled.effects if effect.missing]:
         rest = listing([each for each in compiled.request.subjects if each not in missing])
         sentence = f"{rest} {done(compiled)}; " if rest else ""
         return ChangeResult(Ending.DONE, f"{sentence}{listing(missing)} did not exist", outcome, seconds)

@@ -259,7 +259,9 @@ class _Sender:
     def _bad(self, step: ApiCall, error: BackendError) -> Outcome | None:
         """A refusal. Several names, and things to remove, are independent of each other: the rest is done all the
         same."""
-        if step.may_lack and (isinstance(error, NotFound) or _GOING in error.original):
+        # A removal by somebody else may hang: that is no success for an object that the user named.
+        going = _GOING in error.original and step.parsed.name not in self._request.subjects
+        if step.may_lack and (isinstance(error, NotFound) or going):
             self._found_done(step, None, self._said)
             return None
         if _GOES_ON in error.original:

@@ -241,7 +241,7 @@ def _scaled(name: str, was: int | None, count: int, restarting: bool) -> str:
     if count == was:
         return f"{name} has {plural(was, 'replica')} already{'' if restarting else '; nothing changes'}."
     if count == 0:
-        return f"Stops all {plural(was, 'task')} of {name}: it stops answering."
+        return f"Stops {'the only task' if was == 1 else f'all {was} tasks'} of {name}: it stops answering."
     return f"Stops {was - count} of {plural(was, 'task')} of {name}, {was} → {count}."
 
 

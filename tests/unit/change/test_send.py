@@ -71,11 +71,16 @@ async def test_of_several_names_the_rest_is_done_all_the_same() -> None:
     assert outcome.sentence.startswith("2 of 3 done; then: ")
 
 
-async def test_force_forgives_a_network_that_is_not_there() -> None:
-    # WHEN a network is gone already
-    engine = Scripted(NotFound("no such network", status=404))
-    # THEN --force takes that for done
-    assert (await _apply("network rm -f gone", engine)).state is OutcomeState.DONE
+@pytest.mark.parametrize("noun", ["network", "container", "image"])
+@pytest.mark.parametrize(("flag", "expected"), [("-f", OutcomeState.DONE), ("", OutcomeState.REFUSED)])
+async def test_only_force_ignores_a_missing_object(noun, flag, expected) -> None:
+    engine = Scripted(NotFound(f"no such {noun}", status=404))
+    assert (await _apply(f"{noun} rm {flag} gone", engine)).state is expected
+
+
+async def test_a_removal_in_progress_is_no_success_for_a_named_container() -> None:
+    engine = Scripted(ApiError("removal of container stuck is already in progress", status=409))
+    assert (await _apply("rm -f stuck", engine)).state is OutcomeState.REFUSED
 
 
 # -- conflicts ---------------------------------------------------------------------------------------------------
