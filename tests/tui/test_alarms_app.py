@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import re
 from collections.abc import AsyncIterator
@@ -16,6 +17,7 @@ from backends.model import Changes, Event, Key, Kind, LinkState, Node, Snapshot
 from backends.model.load import NodeLoad
 from backends.state.alarms import RULES
 from tests.tui.stage import NOW, cluster_of, live, make_app, screen_text
+from tests.tui.test_app_start import shows, until
 from tui.app import DnetApp
 from tui.config import AlarmSettings
 from tui.screens import alarms
@@ -53,7 +55,11 @@ class Stage:
         await self.at(20, "down")
         await self.at(30, "down")
         if self.app.main.place.view == "alarms":
-            await self.pilot.pause(STILL + 0.05)  # the cursor went to the new row: no key acts on it at once
+            await until(self.pilot, lambda: self.app.main.page.targets == (WORKER,))
+            await asyncio.sleep(STILL + 0.05)  # the cursor went to the new row: no key acts on it at once
+
+    async def see(self, text: str) -> None:
+        await until(self.pilot, shows(self.app, text))
 
     async def press(self, *keys: str) -> None:
         await self.pilot.press(*keys)
@@ -95,8 +101,7 @@ async def test_figures_ring_though_nothing_else_changes(monkeypatch: pytest.Monk
         await s.at(20, "ready")
         full = replace(swarm("ready"), load={"w2": NodeLoad(at=NOW, disk=100, disk_free=1)})
         cluster_of(s.app).change(full, Changes(load=True))
-        await s.pilot.pause(0.2)
-        assert ("disk-full", "w2") in s.watch.state.current
+        await until(s.pilot, lambda: ("disk-full", "w2") in s.watch.state.current)
 
 
 async def test_a_kill_rings_that_was_heard_while_the_engine_was_away() -> None:
@@ -134,10 +139,10 @@ async def test_the_list_has_state_reason_and_rules(size: tuple[int, int]) -> Non
         assert "node-down" in text
         # WHEN it is muted until it is over
         await s.press("m", "1")
-        assert "‖ muted" in screen_text(s.app)
+        await s.see("‖ muted")
         # THEN it stays in the list
         await s.at(60, "ready")
-        assert "○ over" in screen_text(s.app)
+        await s.see("○ over")
 
 
 async def test_the_list_opens_at_the_alarm_that_rang_last_until_it_was_seen() -> None:
@@ -160,8 +165,8 @@ async def test_a_mute_that_outlasts_its_alarm_is_said() -> None:
         await s.ring()
         await s.press("m", "2")
         await s.at(60, "ready")
-        assert "○ over" in screen_text(s.app)
-        assert "It is muted until" in screen_text(s.app)
+        await s.see("○ over")
+        await s.see("It is muted until")
 
 
 async def test_all_are_muted_at_once() -> None:
@@ -182,7 +187,7 @@ async def test_muted_for_good_is_written_into_the_configuration(
     async with stage("alarms") as s:
         await s.ring()
         await s.press("m", "3")
-        assert "‖ muted" in screen_text(s.app)
+        await s.see("‖ muted")
         # THEN the name stands there, and this session knows it as well
         assert path.read_text() == '# mine\n[alarms.node-down]\nfor = "5s"\noff = ["worker-2"]\n'
         await s.at(40, "ready")
@@ -198,8 +203,8 @@ async def test_what_cannot_be_written_is_muted_until_the_end(tmp_path: Path, mon
     async with stage("alarms") as s:
         await s.ring()
         await s.press("m", "3")
-        assert "is not TOML" in s.app.main.toast.text
-        assert "worker-2 is muted until dnet-tui ends" in screen_text(s.app)
+        await until(s.pilot, lambda: "is not TOML" in s.app.main.toast.text)
+        await s.see("worker-2 is muted until dnet-tui ends")
 
 
 async def test_the_users_command_gets_the_alarm_on_its_input(tmp_path: Path) -> None:
@@ -209,10 +214,7 @@ async def test_the_users_command_gets_the_alarm_on_its_input(tmp_path: Path) -> 
     script.chmod(0o700)
     async with stage(command=(str(script), "$(id)")) as s:
         await s.ring()
-        for _ in range(200):
-            if s.watch.state.failures:
-                break
-            await s.pilot.pause(0.05)
+        await until(s.pilot, lambda: bool(s.watch.state.failures))
         # THEN its words are those of the configuration, read by no shell
         assert (tmp_path / "words").read_text() == "1:$(id)\n"
         told = json.loads((tmp_path / "input").read_text())
@@ -225,10 +227,7 @@ async def test_a_command_that_hangs_is_killed(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr("tui.screens.alarms.LIMIT", 0.2)
     async with stage(command=("/bin/sleep", "1000")) as s:
         await s.ring()
-        for _ in range(200):
-            if s.watch.state.failures:
-                break
-            await s.pilot.pause(0.05)
+        await until(s.pilot, lambda: bool(s.watch.state.failures))
         assert list(s.watch.state.failures.values()) == ["killed after 0.2 s"]
 
 

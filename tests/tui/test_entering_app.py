@@ -10,6 +10,7 @@ import pytest
 
 from backends.inside.entrance import Entered, Way
 from tests.tui.stage import ByHand, cluster_of, make_app, screen_text
+from tests.tui.test_app_start import shows, until
 from tui.app import DnetApp
 from tui.frame import hearing
 from tui.headless.entering import entered
@@ -49,7 +50,7 @@ async def test_the_answer_decides_once(
     async with app.run_test(size=(80, 24)) as pilot:
         # GIVEN nodes of which one needs a helper
         asking = asyncio.create_task(enter(app.main, ["n1", "n2", "n3"]))
-        await pilot.pause(0.1)
+        await until(pilot, shows(app, "Start a helper on"))
         # THEN the box says so, what it amounts to, and what is left out
         for words in ("Start a helper on", "amounts to root", "left out", "host key has changed", "nothing is pulled"):
             assert words in screen_text(app)

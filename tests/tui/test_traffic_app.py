@@ -46,19 +46,17 @@ async def test_m_shows_the_traffic_of_a_row_and_enter_that_of_the_other_side() -
         assert " 2 seen since " in text
         assert [word in text for word in ("Called by", "Talks to", "Listens on", "127.0.0.1 only")] == [True] * 4
         # AND the nodes are asked for connections as long as it is shown
-        assert cluster_of(app).watched[-1].traffic
+        await until(pilot, lambda: any(interest.traffic for interest in cluster_of(app).watched[-1:]))
         # WHEN one goes on to the first one that calls it, and back
         await pilot.press("enter")
-        await pilot.pause(0.1)
-        assert "shop_api › shop_web › traffic" in screen_text(app)
+        await until(pilot, shows(app, "shop_api › shop_web › traffic"))
         await pilot.press("escape")
-        await pilot.pause(0.1)
-        assert "Services › shop_api › traffic" in screen_text(app)
+        await until(pilot, shows(app, "Services › shop_api › traffic"))
         # AND to the object itself, where nothing is read any more
         await pilot.press("o")
         await pilot.pause(0.3)
         assert app.main.place.cursor == Key(Kind.SERVICE, "shop_web")
-        assert not cluster_of(app).watched[-1].traffic
+        await until(pilot, lambda: not cluster_of(app).watched[-1].traffic)
         # THEN its description tells what is known by now
         assert "called by  outside 61" in screen_text(app)
 
@@ -74,8 +72,7 @@ async def test_m_changes_between_what_can_and_what_does() -> None:
         # THEN the cursor is on a pair of the service that it was on
         assert app.main.page.targets == (Key(Kind.SERVICE, "shop_db"),)
         await pilot.press("m")
-        await pilot.pause(0.1)
-        assert "Services × networks" in screen_text(app)
+        await until(pilot, shows(app, "Services × networks"))
 
 
 async def test_a_small_screen_has_the_pairs_and_the_way_through_one() -> None:
@@ -100,8 +97,7 @@ async def test_it_says_which_nodes_were_not_read_and_follows_when_they_are() -> 
     app = app_with("traffic", known=False)
     cluster = cluster_of(app)
     async with app.run_test(size=(120, 36)) as pilot:
-        await pilot.pause(0.2)
-        assert "not read: n1: python is missing there" in screen_text(app)
+        await until(pilot, shows(app, "not read: n1: python is missing there"))
         # AND of one that was only just asked it does so without a warning
         cluster.traffic.missing = WAITS
         cluster.change(cluster.snapshot, Changes(traffic=True))
@@ -128,8 +124,7 @@ async def test_nothing_of_the_traffic_of_one_service_stays_in_that_of_all() -> N
     app = app_with("services")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("j", "m")
-        await pilot.pause(0.3)
-        assert "callers " in screen_text(app)
+        await until(pilot, shows(app, "callers "))
         await pilot.press("escape", "8", "m")
         await pilot.pause(0.4)
         text = screen_text(app)
