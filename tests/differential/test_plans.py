@@ -137,6 +137,7 @@ async def _objects(trial, folder):
     for noun in ("network", "volume", "container", "image"):
         plan = await trial.run("worker2", f"{noun} rm -f nope")
         assert list(warnings(plan.effects)) == [f"There is no {noun} nope; --force ignores that."]
+        assert noun != "container" or plan.lines == ("Removes nothing.",)
     for line in (
         *(
             f"create --name c1 --stop-timeout 0 {BOX}",

@@ -104,6 +104,8 @@ def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) 
 
 def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
     """``docker rm``."""
+    if compiled is not None and compiled.effects and all(effect.missing for effect in compiled.effects):
+        return Story(title("Remove container", request.names, snapshot), ("Removes nothing.",))
     found = containers(request.names, snapshot)
     running = [one.name for one in found if one.state in RUNNING]
     lines = [*_replaced(found, REPLACED, snapshot)]
