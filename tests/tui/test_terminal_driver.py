@@ -148,9 +148,41 @@ def test_brought_back_from_the_background_it_is_drawn_and_takes_keys() -> None:
             # THEN it is drawn again, and takes keys
             assert shell.when(shown, offset=offset)
         shell.send(b"2")
-        assert shell.when(lambda data: b"worker-1" in visible(data), offset=offset)
+        assert shell.when(lambda data: "━ Nodes ━" in screen(data), offset=offset), screen(shell.since(0))
         shell.send(b"\x11")
-        assert shell.when(lambda data: _LEFT in data, offset=offset)
+        assert shell.when(lambda data: _LEFT in data, offset=offset), screen(shell.since(0))
+
+
+#: Runs the program with a second SIGCONT handled just after the first read of the terminal's modes on resuming.
+_SECOND_SIGCONT = """
+import runpy, signal, sys, termios
+from tui.terminal.driver import LendingDriver
+read, resume = termios.tcgetattr, LendingDriver.resume_application_mode
+def read_then_signal(descriptor):
+    termios.tcgetattr = read
+    modes = read(descriptor)
+    signal.raise_signal(signal.SIGCONT)
+    return modes
+def resume_once(self):
+    LendingDriver.resume_application_mode, termios.tcgetattr = resume, read_then_signal
+    resume(self)
+LendingDriver.resume_application_mode = resume_once
+runpy.run_module("tui.cli", run_name="__main__")
+"""
+
+
+def test_a_second_sigcont_leaves_the_terminal_in_raw_mode() -> None:
+    with TerminalProgram([sys.executable, "-c", _SECOND_SIGCONT, *_RUN[3:]], columns=120, rows=36) as terminal:
+        assert terminal.when(shown)
+        terminal.process.send_signal(signal.SIGTSTP)
+        until_stopped(terminal)
+        assert terminal.when(lambda data: _LEFT in data)
+        offset = terminal.written
+        terminal.process.send_signal(signal.SIGCONT)
+        assert terminal.when(shown, offset=offset)
+        # In cooked mode, ^q is flow control and never reaches the program.
+        terminal.send(b"\x11")
+        assert terminal.when(lambda data: _LEFT in data, offset=offset)
 
 
 def test_a_terminal_that_goes_away_ends_it() -> None:

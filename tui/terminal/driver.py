@@ -147,10 +147,11 @@ class LendingDriver(LinuxDriver):
             self._loop.call_soon_threadsafe(self._repaint)
 
     def _until_in_front(self) -> None:
-        """In the background, the terminal's driver stops whoever sets it, be it to what it is."""
+        """``tcdrain`` stops a background process with SIGTTOU. Writing the modes back would too, but could undo the
+        raw mode that a nested SIGCONT handler has set since they were read."""
         while True:
             try:
-                termios.tcsetattr(self.fileno, termios.TCSANOW, termios.tcgetattr(self.fileno))
+                termios.tcdrain(self.fileno)
                 return
             except termios.error as error:
                 if error.args[0] != errno.EINTR:  # no terminal that gives jobs a turn
