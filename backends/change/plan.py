@@ -195,6 +195,8 @@ def preview(
 
 def _limited(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
     """An undo that promises nothing back which the prediction says is gone."""
+    if effects and all(effect.missing for effect in effects):
+        return Undo()
     kinds = {effect.kind for effect in effects if effect.certain}
     if {"container", "task"} <= kinds:
         return Undo(note="none: the swarm does not take a task's container back")

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
+from backends.versions import is_older
+
 #: Purpose by driver name, short enough for a row of a narrow list. The driver of the network ``none`` is ``null``.
 DRIVERS: Mapping[str, str] = MappingProxyType(
     {
@@ -34,8 +36,7 @@ def readable(driver: str, options: Mapping[str, str] | None = None, version: str
     """Tells whether a log written with ``driver`` can be read; an engine of unknown version counts as a newer one."""
     if driver in ("", *KEEPING):
         return True
-    parts = version.split(".")[:2]
-    old = len(parts) == 2 and all(part.isdecimal() for part in parts) and tuple(map(int, parts)) < _COPIES_SINCE
+    old = is_older(version, _COPIES_SINCE)
     # Go's strconv.ParseBool accepts the same values.
     disabled = (options or {}).get("cache-disabled", "") in ("1", "t", "T", "true", "TRUE", "True")
     return driver != "none" and not old and not disabled

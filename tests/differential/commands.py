@@ -68,6 +68,11 @@ class Commands:
     def spec(self, name):
         return next(service["Spec"] for service in self.state.services.values() if service["Spec"]["Name"] == name)
 
+    def half(self):
+        """A reservation of which a node fits one, but not two."""
+        memory = max(node["Description"]["Resources"]["MemoryBytes"] for node in self.state.nodes.values())
+        return f"--reserve-memory {memory * 6 // 10}"
+
     def overlay(self):
         return self.pick(name for (node, _), name in self.state.networks.items() if not node and name[:2] == "ov")
 
@@ -88,6 +93,7 @@ class Commands:
         )
         if mode == "replicated":
             options += " " + self.some("--restart-condition none", chance=0.15)
+        options += " " + self.some(self.half(), chance=0.15)
         command = "true" if mode == "once" or "job" in mode else ""
         return "", f"service create {QUICK} --name {self.name('s')} {options} {self.pick(IMAGES)} {command}"
 
@@ -116,6 +122,7 @@ class Commands:
             *("--placement-pref-add spread=node.labels.zone", f"--stop-signal SIG{self.pick(('TERM', 'KILL'))}"),
             *(f"--replicas {self.random.randint(0, 5)}",) * (3 if "Replicated" in spec["Mode"] else 0),
             "--reserve-memory 0" if spec["TaskTemplate"].get("Resources", {}).get("Reservations") else TOO_MUCH,
+            self.half(),
             *(f"--update-order {self.pick(('start-first', 'stop-first'))}",) * ("UpdateConfig" in spec),
             *(f"--update-max-failure-ratio 0.{number}",) * ("UpdateConfig" in spec),
         ]

@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from tests.differential.inventory import TASK_LABEL, Inventory, is_active
 
-_ENDS_TASK = ("stop", "replace", "move", "evict")
-_NEW_TASK = ("start", "replace", "move", "evict")
+_ENDS_TASK = ("stop", "replace", "move", "evict", "renew")
+_NEW_TASK = ("start", "replace", "move", "evict", "renew")
+_REJECTED = "assigned node no longer meets constraints"
 _GENERATED = re.compile(r"[0-9a-f]{64}")
 
 
@@ -33,7 +34,7 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
             for fact, effect in predicted
             if effect["certain"] and not _is_optional(fact, effect) and not any(_covers(fact, o) for o in observed)
         ]
-    return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed))
+    return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed, before))
 
 
 def _covers(predicted, observed):
@@ -214,6 +215,11 @@ def _new_tasks(effects, before, after, complete):
     if not (before.swarm and after.swarm):
         return
     new = [task for id, task in after.tasks.items() if id not in before.tasks]
+    # A node may be written several times, and each time the swarm rejects the successor of what it rejected before.
+    rejecting = {effect["owner"] for effect in effects if effect["action"] in ("renew", "overcommit")}
+    again = Counter(after.service_of(task) for task in new if task["Status"].get("Err") == _REJECTED)
+    # So many successors of a service may stay pending, whichever they are.
+    doubtful = Counter(effect["owner"] for effect in effects if effect["action"] == "evict" and not effect["certain"])
     started = Counter(after.service_of(task) for task in new)
     least, most = Counter(), Counter()
     for effect in effects:
@@ -223,19 +229,25 @@ def _new_tasks(effects, before, after, complete):
             if effect["action"] in ("move", "evict") and effect["certain"] and complete:
                 for task in (task for task in new if _slot(task) == _slot(before.tasks[effect["id"]])):
                     host = after.host(task.get("NodeID")) if task["Status"]["State"] != "pending" else ""
-                    if host == effect["node"] or bool(host) != (effect["action"] == "move"):
+                    if effect["action"] == "move" and not host and doubtful[effect["owner"]] > 0:
+                        doubtful[effect["owner"]] -= 1
+                    elif host == effect["node"] or bool(host) != (effect["action"] == "move"):
                         yield f"{effect['action']} {effect['name']}: the new task is on {host or 'no node'}"
     for service in {*started, *least} - {""}:
+        most[service] += again[service] if service in rejecting else 0
         if not least[service] <= started[service] <= most[service] and not most[""]:
             yield f"{started[service]} new tasks of {service}, predicted {least[service]} to {most[service]}"
 
 
-def _risk(effects, observed):
+def _risk(effects, observed, before):
     risks = {effect["risk"] for effect in effects}
     if (
         any(fact.kind == "volume" and fact.action in ("remove", "release") for fact in observed)
         and "loses" not in risks
     ):
         yield "data was lost below the risk level loses"
-    if any(fact.action in ("end", "stop", "restart", "pause") for fact in observed) and not risks - {"none"}:
+    renewed = {effect["id"] for effect in effects if effect["action"] == "renew"}
+    never_ran = {id for id, task in before.tasks.items() if id in renewed and task["Status"]["State"] == "pending"}
+    stopped = (f for f in observed if f.action in ("end", "stop", "restart", "pause") and f.name not in never_ran)
+    if any(stopped) and not risks - {"none"}:
         yield "something stopped without a question"

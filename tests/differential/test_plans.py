@@ -11,13 +11,23 @@ import pytest
 from backends.change.plan import Verdict
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.verbs import NOUNS, verbs_of
+from tests.differential import inventory
 from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, TOO_MUCH, Commands
 from tests.differential.trial import own_lab
+from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.registry import ADDRESS, registry
 
 pytestmark = pytest.mark.lab
+
+_WAITING = {
+    "Name": "waiting",
+    "TaskTemplate": {
+        "ContainerSpec": {"Image": DATABASE, "Command": ["false"]},
+        "RestartPolicy": {"Delay": 600 * 10**9},
+    },
+}
 
 
 @pytest.fixture
@@ -38,8 +48,10 @@ async def test_random_commands(trial, tmp_path):
 
 async def test_every_verb(trial, tmp_path):
     await _anonymous_volumes(trial)
+    await _inherited_volumes(trial)
     await _moves(trial, tmp_path)
     await _no_room(trial)
+    await _overcommitted(trial, tmp_path)
     await _in_use(trial, tmp_path)
     await _objects(trial, tmp_path)
     await _pulls(trial)
@@ -67,6 +79,38 @@ async def _anonymous_volumes(trial):
         assert plan.verdict is Verdict.CONFIRM, line
         assert plan.undo.request is None or "does not come back" in plan.undo.note, line
     assert (await trial.run("", "service rm db")).verdict is Verdict.CONFIRM
+    # GIVEN a task that waits for its restart delay, with a container that it does not report
+    trial.lab.manager.api("POST", "/services/create", _WAITING)
+    wait_for(lambda: any(t["Status"]["State"] == "ready" for t in trial.lab.manager.api("GET", "/tasks")), "ready", 60)
+    trial.state = inventory.take(trial.lab)
+    # WHEN its service is removed THEN the plan names its volume, and that of the task before it
+    assert len(lost_volumes((await trial.run("", "service rm waiting")).effects)) == 2
+
+
+async def _inherited_volumes(trial):
+    async def lost(node, line):
+        return [volume.certain for volume in lost_volumes((await trial.run(node, line)).effects)]
+
+    def volume_of(name):
+        return next(next(iter(c["Mounts"])) for c in trial.state.containers.values() if c["Name"] == name)
+
+    for node in ("worker1", "worker2"):
+        # GIVEN an anonymous volume that one container mounts by its name, and two others inherit
+        await trial.run(node, f"create --name origin -v /scratch {BOX}")
+        named = f"-v {volume_of('origin')}:/old"
+        await trial.run(node, f"create --name named {named} {BOX}")
+        await trial.run(node, f"create --name heir --volumes-from named {BOX}")
+        await trial.run(node, f"run -d --stop-timeout 0 --name both {named} --volumes-from origin {BOX}")
+        # WHEN they are removed THEN only the mount that no one named deletes it
+        assert await lost(node, "rm origin") == await lost(node, "rm -v heir") == await lost(node, "rm -v named") == []
+        assert await lost(node, "rm -fv both") == [False]
+        # WHEN an heir has never started THEN it does not protect the volume
+        await trial.run(node, f"create --name origin --mount type=volume,dst=/more {BOX}")
+        await trial.run(node, f"create --name heir --volumes-from origin {BOX}")
+        volume = volume_of("origin")
+        assert await lost(node, "rm -v origin") == [False]
+        assert (node, volume) not in trial.state.volumes
+        await trial.run(node, "rm heir")
 
 
 async def _moves(trial, folder):
@@ -111,6 +155,26 @@ async def _no_room(trial):
     plan = await trial.run("", "node update --availability active worker1")
     assert [volume.node for volume in lost_volumes(plan.effects)] == ["worker1"]
     await trial.run("", "service rm agent")
+
+
+async def _overcommitted(trial, folder):
+    # GIVEN a running task and an overlay network
+    commands = Commands(trial.lab, 0, folder)
+    commands.state, pinned = trial.state, f"{QUICK} --constraint node.hostname==worker1"
+    await trial.run("", "network create -d overlay --attachable mesh")
+    await trial.run("", f"service create {pinned} --name db {commands.half()} {DATABASE}")
+    # WHEN a global task does not fit beside it THEN each change that writes the node warns, and asks
+    for node, line in (
+        ("", f"service create {pinned} --name big --mode global {commands.half()} {BOX}"),
+        ("worker1", f"run -d --stop-timeout 0 --name attached --network mesh {BOX}"),
+    ):
+        plan = await trial.run(node, line)
+        assert "may stop tasks of db" in " ".join(warnings(plan.effects)), line
+        assert plan.verdict in (Verdict.ASK, Verdict.CONFIRM), line
+    await trial.run("", "node update --label-add crowded=1 worker1")
+    await trial.run("", "service rm big db")
+    await trial.run("worker1", "rm -f attached")
+    await trial.run("", "network rm mesh")
 
 
 async def _in_use(trial, folder):

@@ -43,11 +43,17 @@ def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) 
             yield error(f"{one.name} runs.", "CONTAINER", "stop it first, or add --force")
 
 
+def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
+    """Refuses a container name that the engine would refuse."""
+    if not _NAME.match(name):
+        hint = "two or more characters: a letter or digit, then also _ . and -"
+        yield error(f"Invalid container name ({name})", field, hint)
+
+
 def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """``docker rename``."""
     yield from unknown((request.name,), snapshot, Kind.CONTAINER)
-    if not _NAME.match(request.new_name):
-        yield error(f"Invalid container name ({request.new_name})", "NEW_NAME", "letters, digits, _ . and -")
+    yield from valid_name(request.new_name, "NEW_NAME")
     found = find_container(snapshot, request.name)
     overlays = [a.network for a in found.networks if _is_overlay(a.network_id, snapshot)] if found is not None else []
     if overlays:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from backends.change.cli.flag_error import BadValue, meant
+from backends.change.container.check import valid_name
 from backends.change.container.run_compile import is_made
 from backends.change.container.run_flags import WINDOWS_ONLY
 from backends.change.container.run_requests import ContainerCreate
@@ -22,6 +23,7 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
     options = request.options
     name = options.text("name")
     own = [one for one in snapshot.containers.values() if one.node_id in ("", snapshot.node_id)]
+    yield from valid_name(name, "name") if name else ()
     if name and any(one.name == name for one in own):
         yield error(f"There is a container {name} on this node already.", "name", "another name")
     policy = options.text("restart").partition(":")[0]

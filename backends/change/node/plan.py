@@ -43,7 +43,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
         elif not availability:
             actions = {effect.action for effect in compiled.effects if effect.kind == "task"}
             cause = "their constraints or an outdated spec" if Action.REPLACE in actions else "their constraints"
-            unaffected = "Waiting tasks may start or be replaced." if actions else "No task is affected."
+            unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of {cause}, {summary}." if summary else unaffected)
         story = _joined(story, Story(f"Label {name}", tuple(lines)))
     return story

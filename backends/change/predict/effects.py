@@ -37,6 +37,11 @@ class Action(StrEnum):
     EVICT = "evict"
     """The task has to leave its node, and its successor stays pending; ``note`` gives the reason where the task
     itself could have stayed."""
+    RENEW = "renew"
+    """A pending task is rejected, and another pending one takes its place."""
+    OVERCOMMIT = "overcommit"
+    """The reservations on a node exceed it, so tasks of ``owner`` may be rejected; ``note`` names the services whose
+    reservations the scheduler does not count."""
     ABANDON = "abandon"
     """A local volume or bind mount stays on the node that its task leaves."""
     UNMOUNT = "unmount"
@@ -142,7 +147,10 @@ _LOSING = frozenset(
     {Action.EVICT, Action.UNMOUNT, Action.KEEP, Action.DEMOTE, Action.ROTATE, Action.WEAKEN, Action.REVERT}
 )
 _ADDING = frozenset(
-    {Action.CREATE, Action.START, Action.UNPAUSE, Action.CONNECT, Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN}
+    {
+        *(Action.CREATE, Action.START, Action.RENEW, Action.UNPAUSE, Action.CONNECT),
+        *(Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN),
+    }
 )
 
 

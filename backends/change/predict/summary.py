@@ -86,6 +86,13 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             yield f"The {effect.kind} {effect.name} is used by {effect.note}: removing it will fail."
         elif effect.action is Action.UNKNOWN and effect.kind != "volume":
             yield f"Unknown effect: {effect.note}."
+    if crowded := [effect for effect in effects if effect.action is Action.OVERCOMMIT]:
+        nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
+        yield (
+            f"Reservations exceed the resources of {nodes}, counting the pending or completed tasks of "
+            f"{crowded[0].note}. Now or at any later change there, the swarm may stop tasks of {owners}. Lower a "
+            "reservation to prevent that."
+        )
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))
         yield f"Unknown: {unchecked[0].note}. If there is data in {names} there, {owners} may start without it."
@@ -108,7 +115,8 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
                 advice = f" {places}: a placement constraint keeps a service with its data." if places else ""
                 yield f"{owners} may start on another node, without the data in {names}.{advice}"
     evicted = [effect for effect in effects if effect.action is Action.EVICT]
-    for owner, reason in dict.fromkeys((effect.owner, effect.note) for effect in evicted if effect.note):
-        yield f"No node fits a new task of {owner} ({reason}): it stays pending after the old one has stopped."
+    for owner, reason, certain in dict.fromkeys((e.owner, e.note, e.certain) for e in evicted if e.note):
+        cause = f"No node fits a new task of {owner}" if certain else f"A new task of {owner} may find no node"
+        yield f"{cause} ({reason}): it {'' if certain else 'then '}stays pending after the old one has stopped."
     if stranded := [effect.name for effect in evicted if not effect.note]:
         yield f"No other node fits {listing(stranded)}: {'it stays' if len(stranded) == 1 else 'they stay'} pending."

@@ -24,6 +24,8 @@ _GLOBAL = (Mode.GLOBAL, Mode.GLOBAL_JOB)
 _SHARES = ("nfs", "nfs4", "cifs", "smb3")
 #: Go sorts up to this many slots stably. Beyond that, which of two equal slots a scale-down takes is not predictable.
 _STABLE_SORT = 12
+#: Seconds by which the manager's time for a status, which the API does not show, may follow the node's.
+_STATUS_DELAY = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +94,11 @@ def will_restart(service: Service, *, completed: bool = False) -> bool:
     return condition != "none" and not (completed and (condition == "on-failure" or service.is_job))
 
 
+def is_global(service: Service) -> bool:
+    """Whether a service or job has one task per node."""
+    return service.mode in _GLOBAL
+
+
 def _slots(service: Service, snapshot: Snapshot) -> list[_Slot]:
     grouped: dict[tuple[int, str], list[Task]] = {}
     for task in sorted(relations(snapshot).tasks_of(service.id), key=lambda task: task.created or 0.0):
@@ -100,14 +107,15 @@ def _slots(service: Service, snapshot: Snapshot) -> list[_Slot]:
     return [_Slot(service, tuple(grouped[key])) for key in sorted(grouped)]
 
 
-def _matches(service: Service, node: Node | None) -> bool:
+def matches(service: Service, node: Node | None) -> bool:
+    """Whether a node meets the constraints of a service."""
     constraints = filter(None, map(parse_constraint, service.constraints))
     return node is not None and all(satisfies(node, constraint) for constraint in constraints)
 
 
 def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
     """The nodes that take tasks and meet a service's constraints, whether or not they have room."""
-    return [node for node in snapshot.nodes.values() if node.takes_tasks and _matches(service, node)]
+    return [node for node in snapshot.nodes.values() if node.takes_tasks and matches(service, node)]
 
 
 def _effect(action: Action, task: Task, service: Service, snapshot: Snapshot, *, delayed: bool) -> PredictedEffect:
@@ -146,7 +154,12 @@ def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     waiting = sum(task.state == "pending" and bool(task.node_id) for task in slot.tasks)
     crowded = waiting or len(slot.tasks) - len(past) > 1
     excess = len(past) if crowded else max(0, len(slot.tasks) + 1 - limit)
-    yield from _maybe(_deleted(past[:excess] if limit >= 0 else (), slot.service, snapshot))
+    if limit < 0 or not excess:
+        return
+    # The reaper goes by the time of the last status, which a task that is still pending gets once more.
+    times = sorted(task.since or 0.0 for task in past if task.state != "pending")
+    cutoff = times[excess - 1] + _STATUS_DELAY if excess <= len(times) else float("inf")
+    yield from _maybe(_deleted([task for task in past if (task.since or 0.0) <= cutoff], slot.service, snapshot))
 
 
 def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
@@ -212,8 +225,8 @@ def _rolled(
     """Brings a slot to the spec of ``service``. An unfinished start-first update leaves two tasks in a slot; one that
     needs no replacement is kept."""
     tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
-    matches = {task.id: _matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
-    clean = [task for task in tasks if not update.is_dirty(task, matches[task.id])]
+    fits = {task.id: matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
+    clean = [task for task in tasks if not update.is_dirty(task, fits[task.id])]
     kept = min(clean or tasks, key=lambda task: task.state != "running")
     for other in (task for task in tasks if task is not kept):
         # Not certain: a write that changes nothing leaves the waiting update as it is.
@@ -221,7 +234,7 @@ def _rolled(
         stranded = other.state == "running" and kept.state == "pending"
         yield replace(effect, action=Action.EVICT, note="it is pending now") if stranded else effect
     if not clean:
-        yield from _replaced(slot, kept, service, snapshot, moves=bool(kept.node_id) and not matches[kept.id])
+        yield from _replaced(slot, kept, service, snapshot, moves=bool(kept.node_id) and not fits[kept.id])
     elif len(tasks) > 1:
         yield from _reaped(slot, snapshot)
 
@@ -289,7 +302,7 @@ def _global(
     snapshot: Snapshot,
 ) -> Iterator[PredictedEffect]:
     by_node = {slot.tasks[0].node_id: slot for slot in slots}
-    matching = [node for node in snapshot.nodes.values() if _matches(service, node)]
+    matching = [node for node in snapshot.nodes.values() if matches(service, node)]
     for node in snapshot.nodes.values():
         slot = by_node.get(node.id)
         task = holder(slot) if slot is not None else None
@@ -335,9 +348,9 @@ def node_changed(
     ``possibly_outdated`` services, by ID."""
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
-        matches, slots = _matches(service, node), _slots(service, snapshot)
+        fits, slots = matches(service, node), _slots(service, snapshot)
         here = [slot for slot in slots if (task := slot.holder) is not None and task.node_id == node.id]
-        if node.availability == "drain" or (node.availability == "active" and not matches):
+        if node.availability == "drain" or (node.availability == "active" and not fits):
             effects: list[PredictedEffect] = []
             for task in displaced(service, node.id, snapshot):
                 if moves_away(service):
@@ -347,14 +360,14 @@ def node_changed(
                     effect = _effect(Action.STOP, task, service, snapshot, delayed=True)
                     effects.append(replace(effect, certain=not (service.is_job and task.state == "pending")))
             yield from with_capacity(effects, service, after)
-        elif node.takes_tasks and matches and service.mode is Mode.GLOBAL and not here:
+        elif node.takes_tasks and fits and service.mode is Mode.GLOBAL and not here:
             yield from _started(service, node=node.name)
             for slot in slots:
                 yield from _reaped(slot, snapshot) if slot.tasks[0].node_id == node.id else ()
-        elif node.takes_tasks and matches and not (before.takes_tasks and _matches(service, before)):
+        elif node.takes_tasks and fits and not (before.takes_tasks and matches(service, before)):
             pending = sum(task is not None and task.state == "pending" for task in (slot.active for slot in slots))
             yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
-        if node.takes_tasks and matches and service.mode in _GLOBAL:
+        if node.takes_tasks and fits and service.mode in _GLOBAL:
             for slot in here:
                 effects = list(_reconciled(slot, current.get(service.id), after, resumed=not before.takes_tasks))
                 effects = with_capacity(effects, service, after)
@@ -369,10 +382,38 @@ def _reconciled(
     assert task is not None
     effects = list(_rolled(slot, task, service, spec, snapshot)) if spec is not None else []
     yield from effects
-    # A task that waits for more resources than the node has is renewed, and no task shows its ports.
-    doubtful = task.state == "pending" or (resumed and spec is not None and spec.ports_changed)
+    doubtful = resumed and spec is not None and spec.ports_changed  # no task shows its ports
     if doubtful and all(effect.id != task.id for effect in effects):
         yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
+
+
+def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """What follows if the swarm rejects a task that has its node already. A completed task of a job runs again."""
+    service = snapshot.services[task.service_id]
+    slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
+    if task.is_over:
+        yield from _maybe(_started(service)) if will_restart(service) and task.iteration == service.iteration else ()
+    elif not will_restart(service):
+        yield replace(_effect(Action.STOP, task, service, snapshot, delayed=True), certain=False)
+    elif task.holds_room:
+        yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
+    else:
+        yield replace(_effect(Action.RENEW, task, service, snapshot, delayed=True), certain=False)
+    yield from _history_lost(slot, snapshot)
+
+
+def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """What follows if the swarm rejects tasks of a service as soon as they have a node."""
+    for slot in _slots(service, snapshot):
+        if (task := slot.active) is not None and not task.node_id:
+            yield from rejected(task, snapshot)
+        yield from _history_lost(slot, snapshot)
+
+
+def _history_lost(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The successors of a rejected task may be rejected too, and fill the history. That of a job is not limited."""
+    if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
+        yield from _maybe(_deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot))
 
 
 def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:

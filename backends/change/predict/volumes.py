@@ -1,6 +1,6 @@
 """The volumes that come and go with containers and tasks.
 
-The engine deletes a volume with its container if no mount named it and no other container has it (moby,
+The engine deletes a volume with its container if one of its mounts did not name it and no other container has it (moby,
 ``daemon/mounts.go``). The swarm removes every task's container that way.
 """
 
@@ -9,13 +9,14 @@ from __future__ import annotations
 import asyncio
 import posixpath
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import filters, query, segment
+from backends.errors import BackendError
 from backends.model import MountSpec, Service
 
 
@@ -64,6 +65,7 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
     """For each effect of a plan, the anonymous volumes that go with the container which it discards."""
     snapshot = inspector.snapshot
+    effects = await asyncio.gather(*(_with_container(effect, inspector) for effect in effects))
     by_node: dict[str, dict[str, int]] = {}
     for index, effect in enumerate(effects):
         if effect.container:
@@ -84,20 +86,33 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
                 volumes[index] += await _derived(effects[index], inspector)
             return
         candidates = [
-            (discarded[container["Id"]], mount)
+            (index, mount, anonymous)
             for container in containers
-            if container.get("Id") in discarded
-            for mount in await _anonymous(container, effects[discarded[container["Id"]]], inspector)
+            if (index := discarded.get(container["Id"])) is not None
+            for mount in container.get("Mounts") or ()
+            if mount.get("Type") == "volume" and is_generated(str(mount.get("Name")))
+            if (anonymous := await _is_anonymous(mount, effects[index], inspector)) is not False
         ]
-        users = await _containers(inspector, node_id, [mount["Name"] for _, mount in candidates], "volume") or ()
+        users = await _containers(inspector, node_id, [mount["Name"] for _, mount, _ in candidates], "volume") or ()
         gone = discarded | removed
-        for index, mount in candidates:
-            holders = [user["Id"] for user in users if mount["Name"] in _volume_names(user)]
-            if all(gone.get(holder, len(effects)) <= index for holder in holders):
-                volumes[index].append(_deleted(effects[index], mount["Name"], str(mount.get("Destination", ""))))
+        for index, mount, anonymous in candidates:
+            name = mount["Name"]
+            holders = [u for u in users if name in _volume_names(u) and gone.get(u["Id"], len(effects)) > index]
+            if not any([await _holds(holder, name, node_id, inspector) for holder in holders]):
+                volume = _deleted(effects[index], name, str(mount.get("Destination", "")))
+                volumes[index].append(volume if anonymous and not holders else replace(volume, certain=False))
 
     await asyncio.gather(*(on_node(node_id, discarded) for node_id, discarded in by_node.items()))
     return volumes
+
+
+async def _with_container(effect: PredictedEffect, inspector: Inspector) -> PredictedEffect:
+    """A task that is ready to start has its container and its volumes, but does not report them yet."""
+    task = inspector.snapshot.tasks.get(effect.id) if effect.kind == "task" else None
+    if task is None or task.container_id or task.state != "ready":
+        return effect
+    found = await _containers(inspector, task.node_id, [task.id], "name")
+    return replace(effect, container=str(found[0].get("Id")), certain=False) if found else effect
 
 
 async def _containers(inspector: Inspector, node_id: str, values: Sequence[str], by: str) -> list[Spec] | None:
@@ -118,16 +133,40 @@ def _volume_names(container: Spec) -> list[str]:
     return [str(mount.get("Name")) for mount in container.get("Mounts") or () if mount.get("Type") == "volume"]
 
 
-async def _anonymous(container: Spec, effect: PredictedEffect, inspector: Inspector) -> Iterator[Spec]:
-    """A generated name is not enough: a volume that was mounted by that name counts as named."""
-    generated = {name for name in _volume_names(container) if is_generated(name)}
-    service = _service(effect, inspector)
-    if service is not None:
-        generated -= {mount.source for mount in service.mounts}
-    elif generated:
-        details = await inspector.read(f"/containers/{segment(effect.container)}/json")
-        generated -= {mount.source for mount in mounts_of(as_object(nested(details, "HostConfig")))}
-    return (mount for mount in container.get("Mounts") or () if mount.get("Name") in generated)
+async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspector) -> bool | None:
+    """Whether a mount of a volume with a generated name did not name it; ``None`` if that cannot be told."""
+    if (service := _service(effect, inspector)) is not None:
+        return not any((own.source, own.target) == (mount["Name"], mount.get("Destination")) for own in service.mounts)
+    return await _was_unnamed(mount, effect.container, inspector, ())
+
+
+async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs: tuple[str, ...]) -> bool | None:
+    """Follows ``--volumes-from`` to the container that made a mount: a copy counts as named if the original does. The
+    API does not tell where that container is gone, or has another name."""
+    details = as_object(await inspector.read(f"/containers/{segment(container)}/json"))
+    host, target = as_object(details.get("HostConfig")), mount.get("Destination")
+    if own := [each for each in mounts_of(host) if posixpath.normpath(each.target) == target]:
+        return not own[-1].source
+    for source in reversed(host.get("VolumesFrom") or ()):
+        name = str(source).partition(":")[0]
+        origin = as_object(await inspector.read(f"/containers/{segment(name)}/json"))
+        if not origin or name in heirs or str(origin.get("Created")) > str(details.get("Created")):
+            return None
+        if any((m.get("Name"), m.get("Destination")) == (mount["Name"], target) for m in origin.get("Mounts") or ()):
+            unnamed = await _was_unnamed(mount, name, inspector, (*heirs, name))
+            return None if unnamed and nested(details, "State", "Status") == "created" else unnamed
+    return True
+
+
+async def _holds(container: Spec, volume: str, node_id: str, inspector: Inspector) -> bool:
+    """Whether a container surely protects a volume. One from ``--volumes-from`` may count only once it started."""
+    if container.get("State") != "created":
+        return True
+    try:
+        host = as_object(nested(await inspector.read(f"/containers/{container['Id']}/json", node_id), "HostConfig"))
+    except BackendError:
+        return False
+    return not host.get("VolumesFrom") or any(mount.source == volume for mount in mounts_of(host))
 
 
 def _service(effect: PredictedEffect, inspector: Inspector) -> Service | None:

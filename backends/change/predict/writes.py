@@ -8,7 +8,7 @@ from dataclasses import replace
 from backends.change.cli.image_reference import with_tag
 from backends.change.image.removal import ImageStore, can_be_pulled
 from backends.change.names import find, find_image, find_network, find_node, find_service
-from backends.change.predict import containers, swarm, tasks, volumes
+from backends.change.predict import containers, other_tasks, swarm, tasks, volumes
 from backends.change.predict.capacity import with_capacity
 from backends.change.predict.effects import Action, PredictedEffect, changed_fields
 from backends.change.predict.existing_data import missed_data
@@ -35,13 +35,15 @@ _ACTS = {
     "volumes": ("create", "remove"),
     "build": ("prune",),
 }
-_NEW_TASK = (Action.START, Action.REPLACE, Action.MOVE)
+_NEW_TASK = (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Returns the same steps, each write with its effects. Only reads. Raises ``BackendError``."""
     predictor = _Predictor(compiled, inspector)
     direct = [[] if step.reads else await predictor.effects(step) for step in compiled.steps]
+    if writes := [effects for step, effects in zip(compiled.steps, direct, strict=True) if not step.reads]:
+        writes[-1] += await predictor.on_other_tasks(writes)
     lost = iter(await volumes.deleted_with([effect for effects in direct for effect in effects], inspector))
     steps = [
         replace(step, effects=tuple(each for effect in effects for each in (effect, *next(lost))))
@@ -60,6 +62,8 @@ class _Predictor:
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
         """Services as the writes so far leave them."""
+        self._written_nodes: set[str] = set()
+        """IDs of the nodes that the swarm may write, apart from those where tasks of a network come or go."""
         self._promoted: list[Node] = []
         self._images: ImageStore | None = None
         self._new_containers: dict[str, str] = {}
@@ -90,12 +94,26 @@ class _Predictor:
                 effects = [
                     PredictedEffect(Action.UNKNOWN, collection, note=f"{step.method} {step.path} is not predicted")
                 ]
-        owners = dict.fromkeys(e.owner for e in effects if e.kind == "task" and e.action in _NEW_TASK)
-        for owner in filter(self._services.__contains__, owners):
-            effects += await volumes.of_new_tasks(self._services[owner], self._inspector)
+        for service in self._starting(effects):
+            effects += await volumes.of_new_tasks(service, self._inspector)
             if collection == "services":
-                effects = await self._with_existing_data(self._services[owner], effects)
+                effects = await self._with_existing_data(service, effects)
         return effects
+
+    async def on_other_tasks(self, writes: list[list[PredictedEffect]]) -> list[PredictedEffect]:
+        """What follows from the effects of all writes together."""
+        direct = [effect for effects in writes for effect in effects]
+        effects = other_tasks.affected(
+            direct, self._written_nodes, self._services, self._snapshot, several_writes=len(writes) > 1
+        )
+        known = self._starting(direct)
+        for service in self._starting(effects):
+            effects += await volumes.of_new_tasks(service, self._inspector) if service not in known else ()
+        return effects
+
+    def _starting(self, effects: list[PredictedEffect]) -> list[Service]:
+        owners = dict.fromkeys(e.owner for e in effects if e.kind == "task" and e.action in _NEW_TASK)
+        return [self._services[owner] for owner in owners if owner in self._services]
 
     async def _with_existing_data(self, service: Service, effects: list[PredictedEffect]) -> list[PredictedEffect]:
         """Adds what the nodes tell about the volumes that a service begins to use, in place of what was assumed."""
@@ -161,6 +179,8 @@ class _Predictor:
     async def _container(self, act: str, name: str, params: Mapping[str, str], step: ApiCall) -> list[PredictedEffect]:
         if act == "create":
             self._new_containers[step.makes] = params.get("name", "")
+            self._attach(nested(step.body, "NetworkingConfig", "EndpointsConfig") or ())
+            self._attach([str(nested(step.body, "HostConfig", "NetworkMode"))])
             return await containers.created(params.get("name", ""), as_object(step.body), self._inspector)
         if name in self._new_containers:
             return [PredictedEffect(Action.START, "container", self._new_containers[name], node=self._node)]
@@ -170,7 +190,16 @@ class _Predictor:
             return [PredictedEffect(Action.REMOVE, "container", name, node=self._node).as_missing()]
         # What the engine does not show is taken to be running: that is the case with the most effects.
         details = as_object(details) or {"Name": name, "State": {"Running": True}}
-        return list(containers.acted(act, params, as_object(step.body), details, self._snapshot))
+        effects = list(containers.acted(act, params, as_object(step.body), details, self._snapshot))
+        if any(effect.action in (Action.START, Action.STOP, Action.RESTART) for effect in effects):
+            self._attach(nested(details, "NetworkSettings", "Networks") or ())
+        return effects
+
+    def _attach(self, networks: Iterable[str]) -> None:
+        """A container joins or leaves networks: for an overlay, the swarm writes its node."""
+        found = (find_network(self._snapshot, name) for name in networks)
+        if any(network is not None and network.is_swarm for network in found):
+            self._written_nodes.add(self._snapshot.node_id)
 
     async def _node_write(self, act: str, name: str, body: Spec) -> list[PredictedEffect]:
         snapshot = self._snapshot
@@ -180,6 +209,7 @@ class _Predictor:
         if act == "remove":
             return list(swarm.node_removed(node, snapshot))
         after = swarm.node_after(node, body)
+        self._written_nodes.add(node.id)
         current = {each.id: await self._spec_update(each.id) for each in tasks.possibly_outdated(after, snapshot)}
         self._promoted += [node] if (node.role, after.role) == ("worker", "manager") else []
         self._snapshot = replace(snapshot, nodes={**snapshot.nodes, node.id: after})
@@ -201,7 +231,9 @@ class _Predictor:
         elif act == "unlock":
             effects = [PredictedEffect(Action.START, "swarm", node=self._node)]
         else:
-            effects = swarm.updated(next(iter(self._before.values()), {}), body, params)
+            effects = list(swarm.updated(next(iter(self._before.values()), {}), body, params))
+            if any(effect.name == "root certificate" for effect in effects):  # each node gets a new certificate
+                self._written_nodes.update(self._snapshot.nodes)
         return list(effects)
 
     def _image(self, act: str, name: str, params: Mapping[str, str]) -> Iterator[PredictedEffect]:
@@ -246,12 +278,14 @@ class _Predictor:
         """Networks, volumes, secrets and configs."""
         local = kind is Kind.VOLUME
         if act == "create":
+            self._written_nodes.update(self._snapshot.nodes if body.get("Ingress") else ())
             swarm_wide = body.get("Driver") == "overlay" or body.get("Scope") == "swarm"
             local = local or (kind is Kind.NETWORK and not swarm_wide)
             yield PredictedEffect(Action.CREATE, kind, str(body.get("Name") or ""), node=self._node if local else "")
         elif act in ("connect", "disconnect"):
             text, network = str(body.get("Container", "")), find_network(self._snapshot, name)
             container = find(self._snapshot, Kind.CONTAINER, text)
+            self._attach([name])
             yield PredictedEffect(
                 Action(act),
                 "container",
@@ -262,6 +296,7 @@ class _Predictor:
             )
         else:
             known = find(self._snapshot, kind, name)
+            self._written_nodes.update(self._snapshot.nodes if isinstance(known, Network) and known.ingress else ())
             local = local or (isinstance(known, Network) and not known.is_swarm)
             node = self._node if local else ""
             id = known.id if known is not None and kind is not Kind.VOLUME else ""

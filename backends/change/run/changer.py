@@ -23,6 +23,7 @@ from backends.change.network.users import seen_from
 from backends.change.node.watch import NodeWatch
 from backends.change.plan import Plan, Verdict, plan, preview
 from backends.change.predict.inspector import Inspector
+from backends.change.predict.other_tasks import affected_services
 from backends.change.predict.writes import predicted
 from backends.change.request import Request
 from backends.change.run.bound import Bound, BoundEngine, bind, gone, keys_of, meanwhile, named
@@ -151,6 +152,7 @@ class Changer:
             known = await self._with_aliases(request, await self._seen_from_node(known))
         else:
             known = await self._listed_anew(request)
+        known = await self._with_other_tasks(request, known)
         changes_tasks = Kind.TASK in verb_of(request).needs and known.is_manager
         return await _with_history_limit(known, self.engine) if changes_tasks else known
 
@@ -187,11 +189,17 @@ class Changer:
             return known
         manager = self.cluster.engine
         services = {s.id: s for s in await manager.list(Kind.SERVICE, {"id": ids}) if isinstance(s, Service)}
-        tasks = await manager.list(Kind.TASK, {"service": list(services)}) if services else ()
-        others = {id: task for id, task in known.tasks.items() if task.service_id not in ids}
-        listed = {task.id: task for task in tasks if isinstance(task, Task)}
-        known = replace(known, services={**known.services, **services}, tasks=others | listed)
-        return await _with_history_limit(known, manager)
+        known = replace(known, services={**known.services, **services})
+        return await _with_history_limit(await _with_tasks_of(ids, known, manager), manager)
+
+    async def _with_other_tasks(self, request: Request, known: Snapshot) -> Snapshot:
+        """The tasks that a change may affect although it does not address their services."""
+        ids = affected_services(known)
+        verb, own = verb_of(request), self.cluster.snapshot
+        local = verb.name.split()[0] in ("image", "volume", "builder", "secret", "config")
+        if not ids or local or verb.name == "swarm init" or not own.is_manager or own.manager_problem:
+            return known
+        return await _with_history_limit(await _with_tasks_of(ids, known, self.cluster.engine), self.cluster.engine)
 
     async def _with_tasks(self, request: Request, known: Snapshot, at: float) -> Snapshot:
         """The tasks of the services that it changes, as they are before."""
@@ -420,6 +428,17 @@ class Changer:
         entry = end.outcome.entry or prepared.entry
         with contextlib.suppress(OSError):  # its beginning is there; a full disk does not make it undone
             self.journal.append(entry.ended(end.ending, end.sentence, end.seconds))
+
+
+async def _with_tasks_of(service_ids: Sequence[str], known: Snapshot, manager: Engine) -> Snapshot:
+    """Lists the tasks of some services anew. The filter fails on a service that is gone: then all are listed."""
+    wanted = set(service_ids)
+    try:
+        tasks = await manager.list(Kind.TASK, {"service": list(service_ids)})
+    except NotFound:
+        tasks = await manager.list(Kind.TASK)
+    others = {id: task for id, task in known.tasks.items() if task.service_id not in wanted}
+    return replace(known, tasks=others | {t.id: t for t in tasks if isinstance(t, Task) and t.service_id in wanted})
 
 
 async def _with_history_limit(known: Snapshot, manager: Engine) -> Snapshot:

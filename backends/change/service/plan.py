@@ -121,7 +121,8 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
         nodes = listing(sorted({effect.node for effect in moved}))
         lines.append(f"Moves {plural(len(moved), 'task')} of {name} off {nodes}, where the constraints do not match.")
     if stopped := sum(bool(effect.note) for effect in leaving):
-        lines.append(f"Stops {'up to ' * (stopped > 1)}{plural(stopped, 'task')} of {name} without a replacement.")
+        verb = "Stops" if any(effect.certain and effect.note for effect in leaving) else "May stop"
+        lines.append(f"{verb} {'up to ' * (stopped > 1)}{plural(stopped, 'task')} of {name} without a replacement.")
     if any(effect.action is Action.STALL and effect.name == service.name for effect in compiled.effects):
         lines.append(f"Begins an update of {name} that cannot finish.")
     if service.mode is Mode.GLOBAL and (rest := Counter({a: counts[a] for a in (Action.STOP, Action.START)})).total():

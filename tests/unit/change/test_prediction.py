@@ -248,7 +248,7 @@ def _reserving(gib, order="stop-first", **more):
     ("gib", "order", "expected"),
     [
         (4, "stop-first", [(Action.REPLACE, True), (Action.REPLACE, True)]),
-        (5, "stop-first", [(Action.REPLACE, True), (Action.EVICT, False)]),
+        (5, "stop-first", [(Action.REPLACE, True), (Action.REPLACE, True), (Action.EVICT, False)]),
         (9, "stop-first", [(Action.EVICT, True), (Action.EVICT, True)]),
         (9, "start-first", [(Action.REPLACE, False), (Action.REPLACE, False), (Action.STALL, True)]),
     ],
@@ -268,7 +268,7 @@ def test_a_drain_counts_the_room_on_other_nodes() -> None:
     running = by_id(*(task(f"t{slot}", "s-web", slot, node) for slot, node in enumerate(("w1", "w1", "w2"), 1)))
     snapshot = replace(snapshot, services=by_id(web), tasks=running)
     effects = tasks.node_changed(changed(snapshot.nodes["w1"], availability="drain"), snapshot)
-    assert [effect.action for effect in effects] == [Action.MOVE, Action.EVICT]
+    assert [(e.action, e.certain) for e in effects] == [(Action.MOVE, True), (Action.MOVE, True), (Action.EVICT, False)]
 
 
 def test_a_stopped_task_of_a_paused_node_may_have_no_successor() -> None:
@@ -277,3 +277,21 @@ def test_a_stopped_task_of_a_paused_node_may_have_no_successor() -> None:
     nodes = by_id(changed(snapshot.nodes["w1"], availability="pause"))
     snapshot = replace(snapshot, services=by_id(web), nodes=nodes, tasks=by_id(task("t1", "s-web", 1, "w1")))
     assert [effect.action for effect in tasks.container_ended("t1", snapshot)] == [Action.EVICT]
+
+
+def test_the_history_loses_the_task_with_the_oldest_status() -> None:
+    # GIVEN a full history whose first task waited, and was shut down after the second
+    times = {"t1": 50, "t2": 20, "t3": 60, "t4": 70}
+    past = [
+        task(id, "s-web", 1, "", "shutdown", desired_state="shutdown", created=order, since=since)
+        for order, (id, since) in enumerate(times.items())
+    ]
+    snapshot = replace(world(), tasks=by_id(*past, task("t5", "s-web", 1, "w1")))
+    # WHEN the slot gets another task THEN the second one goes
+    assert [e.id for e in tasks.container_ended("t5", snapshot) if e.action is Action.REMOVE] == ["t2"]
+
+
+def test_a_name_of_one_letter_is_refused_before_it_is_sent() -> None:
+    plan = planned("run -d --name c alpine")
+    assert plan.verdict is Verdict.REFUSE
+    assert "Invalid container name (c)" in str(plan.findings)

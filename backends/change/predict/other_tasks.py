@@ -1,0 +1,190 @@
+"""What a change does to tasks that it does not address. Pure.
+
+Pending tasks start when reservations or host ports are freed. And whenever the swarm writes a node, its constraint
+enforcer (swarmkit, ``manager/orchestrator/constraintenforcer``) rejects tasks there that miss their constraints or
+exceed the node's resources. It adds up more reservations than the scheduler does: also those of pending global tasks,
+and before Docker 29.6 those of completed jobs. It goes by task ID, so running tasks can be the ones that are rejected.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass
+from math import ceil
+
+from backends.change.predict import tasks
+from backends.change.predict.capacity import competitors, needs_room
+from backends.change.predict.effects import Action, PredictedEffect
+from backends.model import Node, Resources, Service, Snapshot, Task
+from backends.state.relations import relations
+from backends.state.wording import listing
+from backends.versions import is_older
+
+_ENDING = (Action.STOP, Action.REPLACE, Action.MOVE, Action.EVICT)
+_STARTING = (Action.START, Action.REPLACE, Action.MOVE, Action.EVICT)
+_IGNORES_COMPLETED_SINCE = (29, 6)
+#: Tasks of one service that are counted on one node; it bounds the work for a huge scale-up.
+_MOST_NEW_CLAIMS = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class _Claim:
+    """A task as the enforcer counts it."""
+
+    service: Service
+    resources: Resources
+    task: Task | None = None
+    """``None`` for a task that the plan starts."""
+
+    @property
+    def runs(self) -> bool:
+        return self.task is not None and self.task.holds_room
+
+    @property
+    def is_scheduled(self) -> bool:
+        """Whether the scheduler has kept room for it, or will."""
+        return self.runs if self.task is not None else not (self.service.is_job or tasks.is_global(self.service))
+
+
+def affected_services(snapshot: Snapshot) -> list[str]:
+    """IDs of the services whose tasks a plan needs even if it does not change them. The tasks of a job, or of an
+    unfinished update, may have an older spec."""
+    ids = {
+        service.id
+        for service in snapshot.services.values()
+        if needs_room(service) or service.is_job or (service.update and not service.update.state.endswith("completed"))
+    }
+    reserving = (task for task in snapshot.tasks.values() if task.holds_room)
+    return sorted(ids | {task.service_id for task in reserving if task.resources and _reserves(task.resources)})
+
+
+def _reserves(resources: Resources) -> bool:
+    return bool(resources.reserve_cpu or resources.reserve_memory)
+
+
+def affected(
+    effects: Sequence[PredictedEffect],
+    written: Set[str],
+    services: Mapping[str, Service],
+    snapshot: Snapshot,
+    *,
+    several_writes: bool,
+) -> list[PredictedEffect]:
+    """The further effects of a plan that may write the nodes with the IDs ``written``. ``services``, by name, and the
+    snapshot's nodes are as the plan leaves them."""
+    if not written and not any(effect.kind == "task" for effect in effects):
+        return []
+
+    def on(node_ids: Set[str]) -> list[PredictedEffect]:
+        found: list[PredictedEffect] = []
+        for _ in range(2):  # the tasks that the first round starts may be rejected in turn
+            causes = [*effects, *found]
+            found = [
+                effect
+                for node in snapshot.nodes.values()
+                if node.availability == "active"
+                for effect in _enforced(node, causes, services, snapshot, node.id in node_ids, several_writes)
+            ]
+            found = [*dict.fromkeys(found), *_admitted([*effects, *found], snapshot)]
+            if not found:
+                break
+        return found
+
+    # The swarm also writes a node when the first task of an overlay network arrives there, or the last one leaves.
+    attached = {service.name for service in (*snapshot.services.values(), *services.values()) if service.networks}
+    found = on(written)
+    if any(effect.kind == "task" and effect.owner in attached for effect in (*effects, *found)):
+        return on(snapshot.nodes.keys())
+    return found
+
+
+def _enforced(
+    node: Node,
+    effects: Sequence[PredictedEffect],
+    services: Mapping[str, Service],
+    snapshot: Snapshot,
+    written: bool,
+    several_writes: bool,
+) -> Iterator[PredictedEffect]:
+    ended = {e.id for e in effects if e.kind == "task" and e.action in _ENDING and e.certain}
+    before = list(_claims(node, services, snapshot))
+    new = list(_new_claims(node, effects, services, snapshot))
+    after = [*(claim for claim in before if claim.task is not None and claim.task.id not in ended), *new]
+    excess = _excess(after, node) + (_excess(before, node) if several_writes else [])
+    excess = [claim for claim in excess if claim.task is None or claim.task.id not in ended]
+    running = [claim for claim in excess if claim.runs]
+    if running and (written or any(claim.task is None for claim in excess)):
+        unscheduled = listing(sorted({claim.service.name for claim in (*before, *new) if _overbooks(claim)}), 3)
+        for name in dict.fromkeys(claim.service.name for claim in running):
+            yield PredictedEffect(Action.OVERCOMMIT, "node", node.name, node.id, owner=name, note=unscheduled)
+    if not written:
+        return
+    misplaced = [claim for claim in after if claim.task is not None and not tasks.matches(claim.service, node)]
+    for service in {claim.service.name: claim.service for claim in excess if claim.task is None}.values():
+        yield PredictedEffect(Action.RENEW, "task", node=node.name, owner=service.name, certain=False)
+        yield from (effect for effect in tasks.new_ones_rejected(service, snapshot) if effect.id not in ended)
+    for task in {claim.task.id: claim.task for claim in (*excess, *misplaced) if claim.task is not None}.values():
+        yield from tasks.rejected(task, snapshot)
+
+
+def _overbooks(claim: _Claim) -> bool:
+    return not claim.is_scheduled and _reserves(claim.resources)
+
+
+def _claims(node: Node, services: Mapping[str, Service], snapshot: Snapshot) -> Iterator[_Claim]:
+    managers = (each for each in snapshot.nodes.values() if each.manager is not None and each.manager.leader)
+    counts_completed = all(is_older(each.engine_version, _IGNORES_COMPLETED_SINCE) is not False for each in managers)
+    for task in relations(snapshot).tasks_on(node.id):
+        service = snapshot.services.get(task.service_id)
+        counted = task.desired_state in ("ready", "running", "complete") and (counts_completed or not task.is_over)
+        if service is not None and counted:
+            yield _Claim(services.get(service.name, service), task.resources or service.resources, task)
+
+
+def _new_claims(
+    node: Node, effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
+) -> Iterator[_Claim]:
+    """The tasks that a plan starts on a node. The scheduler is taken to spread replicas evenly."""
+    counts = Counter[str]()
+    for effect in effects:
+        service = services.get(effect.owner) if effect.kind == "task" and effect.action in _STARTING else None
+        if service is not None and _reserves(service.resources):
+            if not tasks.is_global(service):
+                counts[service.name] += effect.count
+            elif effect.node == node.name:
+                counts[service.name] = 1
+    for name, count in counts.items():
+        service = services[name]
+        if node in (eligible := tasks.eligible_nodes(service, snapshot)):
+            claim = _Claim(service, service.resources)
+            if tasks.is_global(service):
+                yield claim
+            elif not _is_too_large(claim, node):
+                yield from [claim] * min(ceil(count / len(eligible)), _MOST_NEW_CLAIMS)
+
+
+def _reserved(claim: _Claim) -> tuple[int, int]:
+    return claim.resources.reserve_cpu, claim.resources.reserve_memory
+
+
+def _is_too_large(claim: _Claim, node: Node) -> bool:
+    return any(wanted > size for wanted, size in zip(_reserved(claim), (node.nano_cpus, node.memory), strict=True))
+
+
+def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
+    """The tasks that may be rejected for their reservations. One that is larger than the node displaces no other."""
+    excess = [claim for claim in claims if _is_too_large(claim, node)]
+    rest = [claim for claim in claims if not _is_too_large(claim, node)]
+    for resource, size in enumerate((node.nano_cpus, node.memory)):
+        users = [claim for claim in rest if _reserved(claim)[resource]]
+        if any(map(_overbooks, users)) and sum(_reserved(claim)[resource] for claim in users) > size:
+            excess += users
+    return excess
+
+
+def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The pending tasks that fit once the plan's tasks have ended."""
+    ended = {effect.id for effect in effects if effect.kind == "task" and effect.action in _ENDING}
+    for service, pending, _ in competitors(ended, snapshot):
+        yield PredictedEffect(Action.START, "task", owner=service.name, count=pending, certain=False, note="pending")

@@ -1,0 +1,93 @@
+"""What a change does to the tasks of other services, where reservations compete for a node of 8 GiB."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from msgspec.structs import replace as changed
+
+from backends.change.predict import tasks
+from backends.change.predict.capacity import with_capacity
+from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
+from backends.change.predict.other_tasks import affected
+from backends.change.predict.summary import warnings
+from backends.model import Mode, Resources, Service, ServiceNetwork
+from tests.unit.change.world import GIB, by_id, node, task, world
+
+LABEL = PredictedEffect(Action.CHANGE, "node", "w1", "w1", fields=("Labels.a",))
+
+
+def _service(name, gib, **more):
+    return Service(id=name, name=name, replicas=1, resources=Resources(reserve_memory=gib * GIB), **more)
+
+
+def _swarm(*pairs, version="28.5.2"):
+    """Only ``w1`` takes tasks. ``db`` runs there with 5 GiB; ``pairs`` are further services, each with a task."""
+    nodes = by_id(node("mgr", manager=True, leader=True, engine_version=version, availability="drain"), node("w1"))
+    pairs = ((_service("db", 5), task("t-db", "db", 1, "w1")), *pairs)
+    return world(nodes=nodes, services=by_id(*(s for s, _ in pairs)), tasks=by_id(*(t for _, t in pairs)))
+
+
+def _agent(gib):
+    return _service("agent", gib, mode=Mode.GLOBAL), task("t-agent", "agent", 0, "w1", "pending")
+
+
+def _after(snapshot, *effects, new=()):
+    services = {service.name: service for service in (*snapshot.services.values(), *new)}
+    return affected(effects, {"w1"} if LABEL in effects else set(), services, snapshot, several_writes=False)
+
+
+def _actions(effects):
+    return {(effect.action, effect.owner) for effect in effects}
+
+
+def test_a_label_may_stop_a_task_beside_a_pending_global_task() -> None:
+    effects = _after(_swarm(_agent(5)), LABEL)
+    assert _actions(effects) == {
+        *((Action.OVERCOMMIT, "db"), (Action.REPLACE, "db"), (Action.RENEW, "db")),
+        *((Action.RENEW, "agent"), (Action.START, "agent")),
+    }
+    (text,) = warnings(effects)
+    assert all(part in text for part in ("resources of w1", "tasks of agent", "may stop tasks of db"))
+
+
+def test_a_task_larger_than_its_node_displaces_no_other() -> None:
+    effects = _after(_swarm(_agent(9)), LABEL)
+    assert (_actions(effects), danger_of(effects)) == ({(Action.RENEW, "agent")}, Danger.NONE)
+
+
+@pytest.mark.parametrize(("networks", "expected"), [((), False), ((ServiceNetwork(target="n-app"),), True)])
+def test_only_a_task_on_a_network_makes_the_swarm_write_a_node(networks, expected) -> None:
+    start = PredictedEffect(Action.START, "task", owner="web")
+    effects = _after(_swarm(_agent(5)), start, new=[_service("web", 0, networks=networks)])
+    assert ((Action.REPLACE, "db") in _actions(effects)) is expected
+
+
+@pytest.mark.parametrize(("gib", "expected"), [(3, set()), (4, {(Action.OVERCOMMIT, "db")})])
+def test_the_plan_that_overcommits_a_node_warns(gib, expected) -> None:
+    start = PredictedEffect(Action.START, "task", node="w1", owner="agent")
+    assert _actions(_after(_swarm(), start, new=[_agent(gib)[0]])) == expected
+
+
+@pytest.mark.parametrize(("version", "expected"), [("29.5.3", True), ("", True), ("29.6.0", False)])
+def test_completed_jobs_count_before_docker_29_6(version, expected) -> None:
+    done = task("t-job", "job", 0, "w1", "complete", desired_state="complete")
+    effects = _after(_swarm((_service("job", 4, mode=Mode.REPLICATED_JOB), done), version=version), LABEL)
+    assert ((Action.REPLACE, "db") in _actions(effects)) is expected
+
+
+def test_a_pending_task_competes_for_the_room_that_an_update_frees() -> None:
+    snapshot = _swarm((_service("batch", 5), task("t-batch", "batch", 1, "", "pending")))
+    db, update = snapshot.services["db"], tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {})
+    effects = with_capacity(list(tasks.updated(db, db, update, snapshot)), db, snapshot)
+    (text,) = warnings(effects)
+    assert text.startswith("A new task of db may find no node (a pending task of batch may take the room)")
+    assert _actions(_after(snapshot, *effects)) == {(Action.START, "batch")}
+
+
+def test_a_swarm_with_room_has_no_further_effects() -> None:
+    snapshot = _swarm((_service("agent", 3, mode=Mode.GLOBAL), task("t-agent", "agent", 0, "w1")))
+    assert _after(snapshot, LABEL) == []
+    paused = replace(_swarm(_agent(5)), nodes=by_id(changed(snapshot.nodes["w1"], availability="pause")))
+    assert _after(paused, LABEL) == []
