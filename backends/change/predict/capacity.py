@@ -31,7 +31,7 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
     for task in snapshot.tasks.values():
         if task.state == "pending" and task.desired_state not in ("shutdown", "remove") and task.id not in ended:
             waiting.setdefault(task.service_id, []).append(task.node_id)
-    freed = {task.node_id for id in ended if (task := snapshot.tasks.get(id)) is not None and task.holds_room}
+    freed = {old.node_id for id in ended if (old := snapshot.tasks.get(id)) is not None and old.holds_room}
     if not (waiting and freed):
         return
     after = _without(ended, snapshot)

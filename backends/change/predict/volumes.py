@@ -86,12 +86,12 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
                 volumes[index] += await _derived(effects[index], inspector)
             return
         candidates = [
-            (index, mount, anonymous)
+            (position, mount, anonymous)
             for container in containers
-            if (index := discarded.get(container["Id"])) is not None
+            if (position := discarded.get(container["Id"])) is not None
             for mount in container.get("Mounts") or ()
             if mount.get("Type") == "volume" and is_generated(str(mount.get("Name")))
-            if (anonymous := await _is_anonymous(mount, effects[index], inspector)) is not False
+            if (anonymous := await _is_anonymous(mount, effects[position], inspector)) is not False
         ]
         users = await _containers(inspector, node_id, [mount["Name"] for _, mount, _ in candidates], "volume") or ()
         gone = discarded | removed
