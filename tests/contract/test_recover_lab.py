@@ -29,10 +29,13 @@ class Deploy:
         self.lab, self.folder, self.socket = lab, folder, folder / "proxy.sock"
         self.held, self.release, self._creates = asyncio.Event(), asyncio.Event(), 0
         self.drop = False
+        self._relays = []
+        """Keeps the tasks alive: nothing else refers to one whose client was killed."""
         service = {"image": BOX, "environment": {"DB": "hunter2"}, "deploy": {"replicas": 0}}
         (folder / "s.yml").write_text(json.dumps({"version": "3.8", "services": dict.fromkeys("abc", service)}))
 
     async def relay(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._relays.append(asyncio.current_task())
         responses, requests = await asyncio.open_unix_connection(str(self.lab.manager.socket))
         responded = asyncio.Event()
         await asyncio.gather(self._requests(reader, requests, responded), self._responses(responses, writer, responded))
