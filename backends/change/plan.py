@@ -16,7 +16,7 @@ from backends.change.line import redacted_line, render
 from backends.change.network.subnets import Route
 from backends.change.predict import summary
 from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
-from backends.change.predict.inspector import EngineOf, Inspector
+from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.predict.volume_options import with_kept_volumes
 from backends.change.predict.writes import predicted
 from backends.change.request import Request
@@ -130,6 +130,7 @@ async def plan(
     *,
     around: Surroundings | None = None,
     engine_of: EngineOf | None = None,
+    other_tasks: OtherTasks | None = None,
 ) -> Plan | tuple[FlagError, ...]:
     """The plan of a request, look-ups made; changes nothing. Errors are what the CLI would refuse before sending.
     Raises ``backends.errors`` where the engine cannot be asked."""
@@ -145,9 +146,9 @@ async def plan(
     instead = verb_of(request).steps
     if instead is not None:
         compiled = replace(compiled, steps=instead(request, snapshot))
-    inspector = Inspector(snapshot, lookup, engine_of)
+    inspector = Inspector(snapshot, lookup, engine_of, other_tasks)
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
-    return preview(request, snapshot, compiled, around=around)
+    return preview(request, inspector.snapshot, compiled, around=around)
 
 
 def preview(

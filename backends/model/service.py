@@ -15,6 +15,11 @@ class Mode(StrEnum):
     REPLICATED_JOB = "replicated-job"
     GLOBAL_JOB = "global-job"
 
+    @property
+    def is_global(self) -> bool:
+        """True for one task per node."""
+        return self in (Mode.GLOBAL, Mode.GLOBAL_JOB)
+
 
 class PublishedPort(Value, frozen=True, kw_only=True):
     """Published port of a service. ``published`` is 0 until the engine chooses one."""

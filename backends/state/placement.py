@@ -145,6 +145,12 @@ def _tests(
     return tests
 
 
+def matches(service: Service, node: Node | None) -> bool:
+    """Whether a node meets the constraints of a service."""
+    constraints = filter(None, map(parse_constraint, service.constraints))
+    return node is not None and all(satisfies(node, constraint) for constraint in constraints)
+
+
 def is_replica(task: Task) -> bool:
     """Tells whether a task counts as one of its service's replicas on its node: present, and not being stopped."""
     return task.holds_room and task.desired_state not in ENDED - {"complete"}

@@ -11,6 +11,8 @@ from tests.differential.inventory import TASK_LABEL, Inventory, is_active
 _ENDS_TASK = ("stop", "replace", "move", "evict", "renew")
 _NEW_TASK = ("start", "replace", "move", "evict", "renew")
 _REJECTED = "assigned node no longer meets constraints"
+#: Rejections of one service after one command that show a loop.
+_LOOP = 25
 _GENERATED = re.compile(r"[0-9a-f]{64}")
 
 
@@ -35,6 +37,14 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
             if effect["certain"] and not _is_optional(fact, effect) and not any(_covers(fact, o) for o in observed)
         ]
     return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed, before))
+
+
+def rejection_loops(effects, before: Inventory, after: Inventory):
+    """IDs of the services whose tasks the swarm keeps rejecting, where the plan warned of that."""
+    warned = {effect["owner"] for effect in effects if effect["action"] == "overcommit"}
+    new = (task for id, task in after.tasks.items() if id not in before.tasks and after.service_of(task) in warned)
+    rejected = Counter(task["ServiceID"] for task in new if task["Status"].get("Err") == _REJECTED)
+    return [id for id, count in rejected.items() if count >= _LOOP]
 
 
 def _covers(predicted, observed):

@@ -147,6 +147,12 @@ async def _no_room(trial):
     # WHEN an update brings its own order THEN the plan names that one
     plan = await trial.run("", "service update -d --reserve-memory 0 --update-order start-first pinned")
     assert "starting the new one first" in plan.main[0]
+    # WHEN the old tasks make no room for those with a reservation THEN the update may wait
+    commands = Commands(trial.lab, 0, None)
+    commands.state = trial.state
+    await trial.run("", "service update -d --publish-rm 80 --update-order stop-first --replicas 2 pinned")
+    plan = await trial.run("", f"service update -d {commands.half()} --update-order start-first pinned")
+    assert "there is room for 1 of 2 tasks" in " ".join(warnings(plan.effects))
     await trial.run("", "service rm pinned")
     # WHEN a node that missed an update of a global service is activated THEN the plan names the lost volume
     await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name agent --mode global {DATABASE}")
@@ -241,6 +247,7 @@ async def _membership(trial):
     await trial.run("", f"service create {QUICK} --name everywhere --mode global {DATABASE}")
     for line in ("node promote worker2", "node demote worker2", "swarm join-token --rotate worker"):
         await trial.run("", line)
+    wait_for(lambda: not trial.lab.nodes["worker2"].api("GET", "/info")["Swarm"]["ControlAvailable"], "demotion", 60)
     await trial.run("worker2", "swarm leave")
     await trial.run("", "node rm --force worker2")
     await trial.run_there("worker2", f"swarm init --advertise-addr {trial.lab.nodes['worker2'].address}")

@@ -17,7 +17,7 @@ from backends.change.run.outcome import OutcomeState
 from backends.change.verbs import verb_of
 from tests.differential import inventory
 from tests.differential.commands import add_database_image
-from tests.differential.compare import mismatches
+from tests.differential.compare import mismatches, rejection_loops
 from tests.lab import lab as labs
 from tests.lab.engine_api import EngineError, wait_for
 from tests.lab.images import BOX
@@ -40,6 +40,8 @@ class Trial:
         """Commands that the engine carried out, by verb."""
         self.refused = []
         """Commands that the plan accepted and the engine did not."""
+        self.endless = 0
+        """Commands after which the swarm rejected tasks without end, as predicted; they are not compared."""
 
     async def run(self, node, line, *, stdin=b""):
         """Returns the plan, or ``None`` where there was none."""
@@ -84,9 +86,14 @@ class Trial:
         before, deadline = self.state, time.monotonic() + TIMEOUT
         while True:
             with contextlib.suppress(EngineError):  # an election, or a locked manager
-                await self._tasks_at_rest(quiet, deadline)
+                await self._tasks_at_rest(quiet, min(deadline, time.monotonic() + 15))
             try:
                 self.state = await asyncio.to_thread(inventory.take, self.lab, last)
+                if effects and (looping := rejection_loops(effects, before, self.state)):
+                    self.endless += 1
+                    for id in looping:
+                        self.lab.manager.api("DELETE", f"/services/{id}")
+                    return await self.settle()
                 problems = self.state.unsettled()
                 problems += mismatches(effects, before, self.state, complete=done) if effects is not None else []
             except EngineError as error:

@@ -9,7 +9,7 @@ from operator import attrgetter
 import msgspec
 
 from backends.change.predict.tasks import displaced, local_data, moves_away
-from backends.model import Kind, Mode, Node, Service, Snapshot, Task
+from backends.model import Kind, Node, Service, Snapshot, Task
 from backends.state.placement import placement, reserved
 from backends.state.relations import Relations, relations
 from backends.state.wording import duration, listing, plural
@@ -93,7 +93,7 @@ class Drain:
         count, ending = (sum(len(m.tasks) for m in part) for part in (going, [m for m in self.moved if m.stays]))
         if not self.moved:
             return f"No tasks run on {names}; none will be placed there."
-        all_global = all(m.service.mode in (Mode.GLOBAL, Mode.GLOBAL_JOB) for m in self.moved if m.stays)
+        all_global = all(m.service.mode.is_global for m in self.moved if m.stays)
         whose = "of global services" if all_global else "of services that are global or never restart"
         also = f" {plural(ending, 'task')} {whose} only stop{'s' if ending == 1 else ''}." if ending else ""
         if not count:

@@ -2,20 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from operator import attrgetter
 
 from backends.change.predict.effects import Action, PredictedEffect
-from backends.model import Mode, Service, Snapshot
-from backends.state.placement import placement, room
+from backends.model import Kind, Mode, Service, Snapshot, Task
+from backends.state.placement import generic_of, matches, placement, reserved, room
 from backends.state.relations import relations
 from backends.state.wording import listing
 
 _REPLACED = (Action.REPLACE, Action.MOVE, Action.EVICT)
+#: For each resource, what a task reserves and what a node has.
+_RESOURCES = (
+    (attrgetter("reserve_cpu"), attrgetter("nano_cpus")),
+    (attrgetter("reserve_memory"), attrgetter("memory")),
+)
 
 
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
-    return replace(snapshot, tasks={id: task for id, task in snapshot.tasks.items() if id not in task_ids})
+    """A prediction has all tasks that reserve anything, so they count as listed."""
+    tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
+    return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
 
 
 def needs_room(service: Service) -> bool:
@@ -44,7 +52,7 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
     """Corrects the effects on one service, given with its new spec, for successors that stay pending."""
-    start_first = any(effect.rollout is not None and effect.rollout.order == "start-first" for effect in effects)
+    start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
     placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_room or start_first}
     replaced = [e.id for e in effects if e.action in _REPLACED and e.id in placed and not e.note]
@@ -54,35 +62,105 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
     freed = {effect.id for effect in effects if effect.action is Action.STOP and not (start_first and effect.delayed)}
     freed |= {id for id, task in placed.items() if task.desired_state != "running"}
     freed |= set() if start_first else set(replaced)
-    rivals = [each for each in competitors(freed, snapshot) if each[0].id != service.id and needs_room(service)]
+    rivals = [each for each in competitors({*freed, *replaced}, snapshot) if each[0].id != service.id]
+    rivals = rivals if needs_room(service) else []
     contested = {node_id for _, _, nodes in rivals for node_id in nodes}
-    contest = f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may take the room"
+    doubt = f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may take the room"
     snapshot = _without(freed, snapshot)
     where = placement(service, snapshot)
     stuck: set[str] = set()
     doubtful: Sequence[str] = ()
+    reason = where.summary
     if service.mode is Mode.GLOBAL:
         unfit = {verdict.node.id: verdict for verdict in where.nodes if not verdict.fits}
         stuck = {id for id in replaced if placed[id].node_id in unfit}
-        doubtful, doubt = [id for id in replaced if placed[id].node_id in contested and id not in stuck], contest
+        doubtful = [id for id in replaced if placed[id].node_id in contested and id not in stuck and not start_first]
         nodes = (unfit[placed[id].node_id] for id in replaced if id in stuck)
         reason = next((f"{verdict.node.name}: {', '.join(verdict.reasons)}" for verdict in nodes), "")
     elif not where.fitting:
-        stuck, reason, doubt = set(replaced), where.summary, ""
-    else:  # with start-first, each old task that stops makes room for the next
+        stuck = set(replaced)
+    else:
         uncontested = replace(snapshot, nodes={id: n for id, n in snapshot.nodes.items() if id not in contested})
-        more = None if start_first else room(service, uncontested).more
-        doubtful, reason = () if more is None else replaced[more:], ""
-        doubt = contest if rivals else f"there is room for {more} of {len(replaced)} tasks"
+        more = room(service, uncontested).more
+        added = sum(effect.count for effect in effects if effect.action is Action.START)
+        needed = len(replaced)
+        if start_first:  # one free place is enough as long as each old task that stops makes room for the next
+            needed = min(needed, 1 + sum(not _makes_room(placed[id], service, uncontested) for id in replaced))
+        if more is not None and more - added < needed:
+            doubtful = replaced[max(0, more - added) :]
+            doubt = doubt if rivals else f"there is room for {more} of {len(replaced) + added} tasks"
     if start_first:
-        if not stuck:
+        if not stuck and not doubtful:
             return list(effects)
-        waiting = [replace(e, certain=False) if e.id in stuck or e.delayed else e for e in effects]
-        return [*waiting, PredictedEffect(Action.STALL, "service", service.name, service.id, note=reason)]
+        waiting = [replace(e, certain=False) if e.id in replaced or e.delayed else e for e in effects]
+        stall = PredictedEffect(Action.STALL, "service", service.name, service.id, certain=bool(stuck))
+        return [*waiting, replace(stall, note=reason if stuck else doubt)]
     corrected = [
         replace(e, action=Action.EVICT, note=reason) if e.id in stuck and e.action is not Action.EVICT else e
         for e in effects
     ]
-    # These tasks end for certain; how many successors stay pending, and which, is the scheduler's choice.
-    at_risk = (e for e in effects if e.id in doubtful and e.action in (Action.REPLACE, Action.MOVE))
-    return [*corrected, *(replace(e, action=Action.EVICT, certain=False, note=doubt) for e in at_risk)]
+    return [*corrected, *may_stay_pending((effect for effect in effects if effect.id in doubtful), doubt)]
+
+
+def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
+    """For tasks that end in any case: which successors find no node is the scheduler's choice."""
+    for effect in effects:
+        if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
+            yield replace(effect, action=Action.EVICT, certain=False, note=reason)
+
+
+def _starts_first(effect: PredictedEffect) -> bool:
+    return effect.rollout is not None and effect.rollout.order == "start-first"
+
+
+def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
+    """Whether a task of the new spec fits in the place of an old one."""
+    node, wants = snapshot.nodes.get(old.node_id), service.resources
+    has = old.resources or snapshot.services.get(old.service_id, service).resources
+    generic = all(generic_of(kind)(has) >= count for kind, count in wants.reserve_generic)
+    enough = generic and all(amount(has) >= amount(wants) for amount, _ in _RESOURCES)
+    return enough and old.holds_room and node is not None and node.takes_tasks and matches(service, node)
+
+
+def contended(
+    effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
+) -> Iterator[PredictedEffect]:
+    """The successors that may stay pending because the new tasks of another service in the same plan come first.
+    ``services``, by name, and the snapshot's nodes are as the plan leaves them."""
+    new: dict[str, list[PredictedEffect]] = {}
+    for effect in effects:
+        starts = effect.action in (Action.START, Action.REPLACE, Action.MOVE) and effect.certain
+        if effect.kind == "task" and starts and effect.owner in services and needs_room(services[effect.owner]):
+            new.setdefault(effect.owner, []).append(effect)
+    if len(new) < 2:
+        return
+    ending = (e for e in effects if e.kind == "task" and e.action in (Action.STOP, *_REPLACED) and e.certain)
+    after = _without({effect.id for effect in ending if not _starts_first(effect)}, snapshot)
+    index, warned = relations(after), {effect.owner for effect in effects if effect.action is Action.EVICT}
+    nodes = {name: {node.id for node in placement(services[name], after).fitting} for name in new}
+    counts = {name: sum(effect.count for effect in own) for name, own in new.items()}
+    free = [
+        {node.id: size(node) - reserved(node, index, amount) for node in after.nodes.values()}
+        for amount, size in _RESOURCES
+    ]
+    for name, own in new.items():
+        service, rivals = services[name], [other for other in new if other != name and nodes[other] & nodes[name]]
+        for (amount, _), left in zip(_RESOURCES, free, strict=True):
+            demand = {other: amount(services[other].resources) * counts[other] for other in rivals}
+            spare = _spare([left[id] for id in nodes[name]], amount(service.resources), counts[name], service)
+            if name not in warned and spare < sum(demand.values()):
+                names = listing([other for other in rivals if demand[other]], 3)
+                yield from may_stay_pending(own, f"new tasks of {names} may take the room")
+                break
+
+
+def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
+    """How much of a resource others can take, wherever they take it, and still leave room for ``count`` tasks."""
+    if not wanted or not free:
+        return float("inf")
+    if service.mode.is_global:
+        return min(free) - wanted
+    surplus = max(0, sum(amount // wanted for amount in free) - count)
+    # The first place on a node is lost with its remainder, each further one with a whole reservation.
+    remainders = sorted(amount % wanted for amount in free)[: surplus + 1]
+    return sum(remainders) + (surplus + 1 - len(remainders)) * wanted

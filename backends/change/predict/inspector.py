@@ -13,6 +13,8 @@ from backends.model import Snapshot
 
 EngineOf = Callable[[str], Awaitable[Lookup]]
 """Connects to the engine of a node, by ID. Raises ``BackendError``."""
+OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
+"""Lists the tasks that a change may affect although it does not address their services. Raises ``BackendError``."""
 #: Seconds that a plan waits for another node. After that its volumes are derived from the spec and the image.
 NODE_TIMEOUT = 5.0
 
@@ -20,11 +22,23 @@ NODE_TIMEOUT = 5.0
 class Inspector:
     """Reads from the engine that a plan is for, and from other nodes; each path once."""
 
-    def __init__(self, snapshot: Snapshot, engine: Lookup, engine_of: EngineOf | None = None) -> None:
-        self.snapshot, self.engine, self._engine_of = snapshot, engine, engine_of
+    def __init__(
+        self,
+        snapshot: Snapshot,
+        engine: Lookup,
+        engine_of: EngineOf | None = None,
+        other_tasks: OtherTasks | None = None,
+    ) -> None:
+        self.snapshot, self.engine, self._engine_of, self._other_tasks = snapshot, engine, engine_of, other_tasks
         self._responses: dict[tuple[str, str], Any] = {}
         self._unreadable: set[str] = set()
         """Nodes whose volumes could not be listed; a plan waits for each only once."""
+
+    async def read_other_tasks(self) -> bool:
+        """Adds the tasks of other services to the snapshot, and tells whether that changed it."""
+        before = self.snapshot
+        self.snapshot = await self._other_tasks(before) if self._other_tasks is not None else before
+        return self.snapshot is not before
 
     async def read(self, path: str, node_id: str = "") -> Any:
         """The response to a GET, ``None`` for a missing object. Raises ``BackendError``."""

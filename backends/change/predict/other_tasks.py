@@ -10,13 +10,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import ceil
 
 from backends.change.predict import tasks
-from backends.change.predict.capacity import competitors, needs_room
+from backends.change.predict.capacity import competitors, may_stay_pending, needs_room
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.model import Node, Resources, Service, Snapshot, Task
+from backends.state.placement import matches
 from backends.state.relations import relations
 from backends.state.wording import listing
 from backends.versions import is_older
@@ -42,9 +43,14 @@ class _Claim:
         return self.task is not None and self.task.holds_room
 
     @property
+    def may_run(self) -> bool:
+        """Whether a rejection stops it after it has started, or runs it once more."""
+        return self.service.is_job or (self.task is None and not self.service.mode.is_global)
+
+    @property
     def is_scheduled(self) -> bool:
         """Whether the scheduler has kept room for it, or will."""
-        return self.runs if self.task is not None else not (self.service.is_job or tasks.is_global(self.service))
+        return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
@@ -99,6 +105,23 @@ def affected(
     return found
 
 
+def unsettled(
+    effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
+) -> Iterator[PredictedEffect]:
+    """Weakens the effect on a replaced task whose successor could go to an overcommitted node: rejections there free
+    room, and take it."""
+    service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
+    if service is not None and _reserves(service.resources):
+        claim = _Claim(service, service.resources)
+        nodes = (node for node in crowded if matches(service, node) and not _is_too_large(claim, node))
+        if names := [node.name for node in nodes if effect.node == node.name or not service.mode.is_global]:
+            reason = effect.note or f"too much is reserved on {listing(names, 3)}"
+            effect = replace(effect, action=Action.REPLACE, note="") if effect.action is Action.EVICT else effect
+            yield from (effect, *may_stay_pending((effect,), reason))
+            return
+    yield effect
+
+
 def _enforced(
     node: Node,
     effects: Sequence[PredictedEffect],
@@ -113,14 +136,15 @@ def _enforced(
     after = [*(claim for claim in before if claim.task is not None and claim.task.id not in ended), *new]
     excess = _excess(after, node) + (_excess(before, node) if several_writes else [])
     excess = [claim for claim in excess if claim.task is None or claim.task.id not in ended]
-    running = [claim for claim in excess if claim.runs]
-    if running and (written or any(claim.task is None for claim in excess)):
+    victims = [claim for claim in excess if claim.runs or (claim.may_run and not _is_too_large(claim, node))]
+    if written or any(claim.task is None for claim in excess):
         unscheduled = listing(sorted({claim.service.name for claim in (*before, *new) if _overbooks(claim)}), 3)
-        for name in dict.fromkeys(claim.service.name for claim in running):
+        for name in dict.fromkeys(claim.service.name for claim in victims):
             yield PredictedEffect(Action.OVERCOMMIT, "node", node.name, node.id, owner=name, note=unscheduled)
     if not written:
         return
-    misplaced = [claim for claim in after if claim.task is not None and not tasks.matches(claim.service, node)]
+    unfit = {name for name, each in {c.service.name: c.service for c in after}.items() if not matches(each, node)}
+    misplaced = [claim for claim in after if claim.service.name in unfit]
     for service in {claim.service.name: claim.service for claim in excess if claim.task is None}.values():
         yield PredictedEffect(Action.RENEW, "task", node=node.name, owner=service.name, certain=False)
         yield from (effect for effect in tasks.new_ones_rejected(service, snapshot) if effect.id not in ended)
@@ -150,7 +174,7 @@ def _new_claims(
     for effect in effects:
         service = services.get(effect.owner) if effect.kind == "task" and effect.action in _STARTING else None
         if service is not None and _reserves(service.resources):
-            if not tasks.is_global(service):
+            if not service.mode.is_global:
                 counts[service.name] += effect.count
             elif effect.node == node.name:
                 counts[service.name] = 1
@@ -158,7 +182,7 @@ def _new_claims(
         service = services[name]
         if node in (eligible := tasks.eligible_nodes(service, snapshot)):
             claim = _Claim(service, service.resources)
-            if tasks.is_global(service):
+            if service.mode.is_global:
                 yield claim
             elif not _is_too_large(claim, node):
                 yield from [claim] * min(ceil(count / len(eligible)), _MOST_NEW_CLAIMS)

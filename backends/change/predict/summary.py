@@ -26,6 +26,12 @@ def task_counts(effects: Iterable[PredictedEffect], service: str = "") -> Counte
     return counts
 
 
+def may_stop(effects: Iterable[PredictedEffect], service: str = "") -> bool:
+    """Whether a task may stop or restart, in one service or in any."""
+    ending = _TASK_VERBS.keys() - {Action.START}
+    return any(e.kind == "task" and e.action in ending and service in ("", e.owner) for e in effects)
+
+
 def task_summary(counts: Counter[Action]) -> str:
     """``2 tasks restart, 1 task stops``; empty where no task is affected."""
     return ", ".join(
@@ -78,20 +84,24 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         elif effect.action is Action.UNMOUNT:
             yield f"{effect.owner} no longer mounts {effect.name}: it runs without the data that was in {effect.path}."
         elif effect.action is Action.STALL:
+            new = f"new task of {effect.name}"
+            cause = f"No node fits a {new}" if effect.certain else f"A {new} may find no node"
             yield (
-                f"No node fits a new task of {effect.name} beside the old ones ({effect.note}): the update waits, and "
-                "they keep running. The update order stop-first frees their ports and reservations first."
+                f"{cause} beside the old ones ({effect.note}): the update {'' if effect.certain else 'then '}waits, "
+                "and they keep running. The update order stop-first frees their ports and reservations first."
             )
         elif effect.action is Action.KEEP:
             yield f"The {effect.kind} {effect.name} is used by {effect.note}: removing it will fail."
         elif effect.action is Action.UNKNOWN and effect.kind != "volume":
             yield f"Unknown effect: {effect.note}."
-    if crowded := [effect for effect in effects if effect.action is Action.OVERCOMMIT]:
+    overcommitted = [effect for effect in effects if effect.action is Action.OVERCOMMIT]
+    for causes in dict.fromkeys(effect.note for effect in overcommitted):
+        crowded = [effect for effect in overcommitted if effect.note == causes]
         nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
         yield (
-            f"Reservations exceed the resources of {nodes}, counting the pending or completed tasks of "
-            f"{crowded[0].note}. Now or at any later change there, the swarm may stop tasks of {owners}. Lower a "
-            "reservation to prevent that."
+            f"Reservations exceed the resources of {nodes}, counting the pending or completed tasks of {causes}. "
+            f"Now or at any later change there, the swarm may stop tasks of {owners} and start new ones, also "
+            "repeatedly. Lower a reservation to prevent that."
         )
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))

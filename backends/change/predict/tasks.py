@@ -15,11 +15,9 @@ from backends.change.predict.capacity import with_capacity
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.spec import Spec, as_object
 from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
-from backends.state.constraints import parse_constraint, satisfies
-from backends.state.placement import placement
+from backends.state.placement import matches, placement
 from backends.state.relations import relations
 
-_GLOBAL = (Mode.GLOBAL, Mode.GLOBAL_JOB)
 #: Types of file systems that a volume of the local driver mounts over the network.
 _SHARES = ("nfs", "nfs4", "cifs", "smb3")
 #: Go sorts up to this many slots stably. Beyond that, which of two equal slots a scale-down takes is not predictable.
@@ -94,23 +92,12 @@ def will_restart(service: Service, *, completed: bool = False) -> bool:
     return condition != "none" and not (completed and (condition == "on-failure" or service.is_job))
 
 
-def is_global(service: Service) -> bool:
-    """Whether a service or job has one task per node."""
-    return service.mode in _GLOBAL
-
-
 def _slots(service: Service, snapshot: Snapshot) -> list[_Slot]:
     grouped: dict[tuple[int, str], list[Task]] = {}
     for task in sorted(relations(snapshot).tasks_of(service.id), key=lambda task: task.created or 0.0):
         if task.desired_state != "remove":
-            grouped.setdefault((0, task.node_id) if service.mode in _GLOBAL else (task.slot, ""), []).append(task)
+            grouped.setdefault((0, task.node_id) if service.mode.is_global else (task.slot, ""), []).append(task)
     return [_Slot(service, tuple(grouped[key])) for key in sorted(grouped)]
-
-
-def matches(service: Service, node: Node | None) -> bool:
-    """Whether a node meets the constraints of a service."""
-    constraints = filter(None, map(parse_constraint, service.constraints))
-    return node is not None and all(satisfies(node, constraint) for constraint in constraints)
 
 
 def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
@@ -120,7 +107,7 @@ def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
 
 def _effect(action: Action, task: Task, service: Service, snapshot: Snapshot, *, delayed: bool) -> PredictedEffect:
     node = snapshot.node_name(task.node_id) if task.node_id else ""
-    name = f"{service.name}.{node if service.mode in _GLOBAL else task.slot}"
+    name = f"{service.name}.{node if service.mode.is_global else task.slot}"
     return PredictedEffect(
         action, "task", name, task.id, node, service.name, delayed=delayed, container=task.container_id
     )
@@ -165,7 +152,7 @@ def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
     """A slot gets a new task of ``service``; ``moves`` is true where the old task's node is out of the question."""
     action, elsewhere = Action.REPLACE, False
-    data = local_data(service, snapshot) if service.mode not in _GLOBAL and task.node_id else ()
+    data = local_data(service, snapshot) if not service.mode.is_global and task.node_id else ()
     if moves or data:
         without = replace(snapshot, tasks={id: t for id, t in snapshot.tasks.items() if id != task.id})
         elsewhere = any(node.id != task.node_id for node in placement(service, without).fitting)
@@ -206,7 +193,7 @@ def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: boo
 
 def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """The tasks of a new service, or of a new run of a job."""
-    if service.mode not in _GLOBAL:
+    if not service.mode.is_global:
         yield from _started(service, service.replicas or 0)
         return
     for node in eligible_nodes(service, snapshot):
@@ -256,7 +243,7 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
             yield from _deleted([task for task in slot.tasks if _is_active(task)], old, snapshot)
             # Finished tasks of a replicated job stay as history.
             finished = [task for task in slot.tasks if not _is_active(task)]
-            yield from _maybe(_deleted(finished, old, snapshot)) if old.mode in _GLOBAL else _reaped(slot, snapshot)
+            yield from _maybe(_deleted(finished, old, snapshot)) if old.mode.is_global else _reaped(slot, snapshot)
         yield from created(new, snapshot)
     elif old.mode is Mode.GLOBAL:
         yield from _global(slots, holder, rolled, new, snapshot)
@@ -326,7 +313,7 @@ def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
 
 def moves_away(service: Service) -> bool:
     """Whether a ``displaced`` task is started again on another node."""
-    return service.mode not in _GLOBAL and will_restart(service)
+    return not service.mode.is_global and will_restart(service)
 
 
 def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
@@ -367,7 +354,7 @@ def node_changed(
         elif node.takes_tasks and fits and not (before.takes_tasks and matches(service, before)):
             pending = sum(task is not None and task.state == "pending" for task in (slot.active for slot in slots))
             yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
-        if node.takes_tasks and fits and service.mode in _GLOBAL:
+        if node.takes_tasks and fits and service.mode.is_global:
             for slot in here:
                 effects = list(_reconciled(slot, current.get(service.id), after, resumed=not before.takes_tasks))
                 effects = with_capacity(effects, service, after)
@@ -430,7 +417,7 @@ def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffec
     if task is None or service is None or not _is_active(task):
         return
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
-    paused = service.mode in _GLOBAL and task.node_id in snapshot.nodes and not snapshot.nodes[task.node_id].takes_tasks
+    paused = service.mode.is_global and task.node_id in snapshot.nodes and not snapshot.nodes[task.node_id].takes_tasks
     if paused or not will_restart(service):
         yield _effect(Action.STOP, task, service, snapshot, delayed=True)
     elif will_restart(service, completed=True):

@@ -112,6 +112,8 @@ async def _with_container(effect: PredictedEffect, inspector: Inspector) -> Pred
     if task is None or task.container_id or task.state != "ready":
         return effect
     found = await _containers(inspector, task.node_id, [task.id], "name")
+    if found is None:  # its node cannot be read, so that its volumes are derived from the spec
+        return replace(effect, container=task.id, certain=False)
     return replace(effect, container=str(found[0].get("Id")), certain=False) if found else effect
 
 

@@ -9,7 +9,7 @@ from backends.change.cli.image_reference import with_tag
 from backends.change.image.removal import ImageStore, can_be_pulled
 from backends.change.names import find, find_image, find_network, find_node, find_service
 from backends.change.predict import containers, other_tasks, swarm, tasks, volumes
-from backends.change.predict.capacity import with_capacity
+from backends.change.predict.capacity import contended, with_capacity
 from backends.change.predict.effects import Action, PredictedEffect, changed_fields
 from backends.change.predict.existing_data import missed_data
 from backends.change.predict.in_use import unless_in_use
@@ -41,9 +41,12 @@ _NEW_TASK = (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Returns the same steps, each write with its effects. Only reads. Raises ``BackendError``."""
     predictor = _Predictor(compiled, inspector)
-    direct = [[] if step.reads else await predictor.effects(step) for step in compiled.steps]
-    if writes := [effects for step, effects in zip(compiled.steps, direct, strict=True) if not step.reads]:
-        writes[-1] += await predictor.on_other_tasks(writes)
+    direct = await predictor.of_steps()
+    if predictor.reaches_tasks(direct):
+        if await inspector.read_other_tasks():
+            predictor = _Predictor(compiled, inspector)
+            direct = await predictor.of_steps()
+        direct = await predictor.with_other_tasks(direct)
     lost = iter(await volumes.deleted_with([effect for effects in direct for effect in effects], inspector))
     steps = [
         replace(step, effects=tuple(each for effect in effects for each in (effect, *next(lost))))
@@ -57,7 +60,7 @@ class _Predictor:
 
     def __init__(self, compiled: Compiled, inspector: Inspector) -> None:
         self._inspector, self._snapshot = inspector, inspector.snapshot
-        self._request = compiled.request
+        self._request, self._steps = compiled.request, compiled.steps
         self._before = {target.id: as_object(target.before) for target in compiled.targets}
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
@@ -69,7 +72,15 @@ class _Predictor:
         self._new_containers: dict[str, str] = {}
         """Names by the placeholder for their ID."""
 
-    async def effects(self, step: ApiCall) -> list[PredictedEffect]:
+    async def of_steps(self) -> list[list[PredictedEffect]]:
+        """The effects of each step on what it addresses."""
+        return [[] if step.reads else await self._effects(step) for step in self._steps]
+
+    def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
+        """Whether these effects can have further ones on other tasks."""
+        return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
+
+    async def _effects(self, step: ApiCall) -> list[PredictedEffect]:
         path = step.parsed
         collection, name, act, params = path.collection, path.name, path.action, path.params
         body = as_object(step.body)
@@ -100,16 +111,20 @@ class _Predictor:
                 effects = await self._with_existing_data(service, effects)
         return effects
 
-    async def on_other_tasks(self, writes: list[list[PredictedEffect]]) -> list[PredictedEffect]:
-        """What follows from the effects of all writes together."""
-        direct = [effect for effects in writes for effect in effects]
-        effects = other_tasks.affected(
-            direct, self._written_nodes, self._services, self._snapshot, several_writes=len(writes) > 1
-        )
+    async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
+        """Adds to the last write what follows from the effects of all writes together."""
+        services, snapshot = self._services, self._snapshot
+        writes = [index for index, step in enumerate(self._steps) if not step.reads]
+        direct = [effect for effects in steps for effect in effects]
+        further = other_tasks.affected(direct, self._written_nodes, services, snapshot, several_writes=len(writes) > 1)
+        further += contended(direct, services, snapshot)
         known = self._starting(direct)
-        for service in self._starting(effects):
-            effects += await volumes.of_new_tasks(service, self._inspector) if service not in known else ()
-        return effects
+        for service in self._starting(further):
+            further += await volumes.of_new_tasks(service, self._inspector) if service not in known else ()
+        crowded = [snapshot.nodes[id] for id in sorted({e.id for e in further if e.action is Action.OVERCOMMIT})]
+        steps = [[each for e in effects for each in other_tasks.unsettled(e, crowded, services)] for effects in steps]
+        steps[writes[-1]] += further
+        return steps
 
     def _starting(self, effects: list[PredictedEffect]) -> list[Service]:
         owners = dict.fromkeys(e.owner for e in effects if e.kind == "task" and e.action in _NEW_TASK)

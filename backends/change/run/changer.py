@@ -41,7 +41,7 @@ from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
 from backends.errors import BackendError, NotFound, ReadOnly
-from backends.model import Key, Kind, LinkState, Service, Snapshot, Task, Value
+from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Task, Value
 from backends.network_survey import survey
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
@@ -152,7 +152,6 @@ class Changer:
             known = await self._with_aliases(request, await self._seen_from_node(known))
         else:
             known = await self._listed_anew(request)
-        known = await self._with_other_tasks(request, known)
         changes_tasks = Kind.TASK in verb_of(request).needs and known.is_manager
         return await _with_history_limit(known, self.engine) if changes_tasks else known
 
@@ -176,8 +175,10 @@ class Changer:
         return await self._with_tasks(request, known, at) if of_services else await self._with_owners(request, known)
 
     async def _seen_from_node(self, known: Snapshot) -> Snapshot:
-        """The snapshot with the info of the engine that is changed: its API version and image store decide."""
-        if self.node_engine is not None and self.node_id not in known.engines:
+        """The snapshot with the info of the engine that is changed: its API version and image store decide. That of a
+        manager is read anew, since it may have been demoted."""
+        info = known.engines.get(self.node_id)
+        if self.node_engine is not None and (info is None or info.swarm.control_available):
             known = replace(known, engines={**known.engines, self.node_id: await self.node_engine.info()})
         return seen_from(known, self.node_id)
 
@@ -192,14 +193,20 @@ class Changer:
         known = replace(known, services={**known.services, **services})
         return await _with_history_limit(await _with_tasks_of(ids, known, manager), manager)
 
-    async def _with_other_tasks(self, request: Request, known: Snapshot) -> Snapshot:
+    async def _with_other_tasks(self, known: Snapshot) -> Snapshot:
         """The tasks that a change may affect although it does not address their services."""
-        ids = affected_services(known)
-        verb, own = verb_of(request), self.cluster.snapshot
-        local = verb.name.split()[0] in ("image", "volume", "builder", "secret", "config")
-        if not ids or local or verb.name == "swarm init" or not own.is_manager or own.manager_problem:
+        own, manager = self.cluster.snapshot, self.cluster.engine
+        if not own.is_manager or own.manager_problem:
             return known
-        return await _with_history_limit(await _with_tasks_of(ids, known, self.cluster.engine), self.cluster.engine)
+        if not known.is_manager:  # a worker's survey has listed neither
+            nodes, services = await asyncio.gather(manager.list(Kind.NODE), manager.list(Kind.SERVICE))
+            known = replace(
+                known,
+                nodes={node.id: node for node in nodes if isinstance(node, Node)},
+                services={service.id: service for service in services if isinstance(service, Service)},
+            )
+        ids = affected_services(known)
+        return await _with_history_limit(await _with_tasks_of(ids, known, manager), manager) if ids else known
 
     async def _with_tasks(self, request: Request, known: Snapshot, at: float) -> Snapshot:
         """The tasks of the services that it changes, as they are before."""
@@ -256,7 +263,14 @@ class Changer:
         for another in beside:
             known = verb_of(another).after(another, known)
         try:
-            found = await plan(request, known, self.engine, around=around, engine_of=self.cluster.engine_at)
+            found = await plan(
+                request,
+                known,
+                self.engine,
+                around=around,
+                engine_of=self.cluster.engine_at,
+                other_tasks=self._with_other_tasks,
+            )
         except NotFound as error:
             return (FlagError(str(error), instead=error.hint),)
         if not isinstance(found, Plan):
@@ -270,7 +284,8 @@ class Changer:
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
         """The plan of both changes put together after a conflict (``Outcome.retry``)."""
         known = await self.survey(compiled.request)
-        compiled = await predicted(compiled, Inspector(known, self.engine, self.cluster.engine_at))
+        inspector = Inspector(known, self.engine, self.cluster.engine_at, self._with_other_tasks)
+        compiled = await predicted(compiled, inspector)
         return self._prepared(preview(compiled.request, known, compiled), known)
 
     def _prepared(self, found: Plan, known: Snapshot) -> Prepared:

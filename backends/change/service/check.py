@@ -127,7 +127,7 @@ def _rival(
     elif mode == "ingress" or other.mode == "ingress":
         how = " in host mode" if other.mode == "host" else ""
         yield error(f"{shown} is published by {other.name}{how}", flag, instead)
-    elif service.mode in (Mode.GLOBAL, Mode.GLOBAL_JOB) or len(nodes) + (service.replicas or 1) > len(snapshot.nodes):
+    elif service.mode.is_global or len(nodes) + (service.replicas or 1) > len(snapshot.nodes):
         sentence = f"Port {shown} is taken by {other.name} in host mode{where}: tasks would wait for a free node."
         yield warning(sentence, flag, instead)
 

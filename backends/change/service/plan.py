@@ -17,7 +17,7 @@ from backends.change.cli.secrets import without_secret
 from backends.change.cli.surroundings import Surroundings
 from backends.change.names import find_service
 from backends.change.predict.effects import Action
-from backends.change.predict.summary import task_counts, task_summary
+from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.service.changes import changed_values, changes, reordered_values, restarts, words
 from backends.change.service.check import subject
 from backends.change.service.compile import new_spec
@@ -123,10 +123,12 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
     if stopped := sum(bool(effect.note) for effect in leaving):
         verb = "Stops" if any(effect.certain and effect.note for effect in leaving) else "May stop"
         lines.append(f"{verb} {'up to ' * (stopped > 1)}{plural(stopped, 'task')} of {name} without a replacement.")
-    if any(effect.action is Action.STALL and effect.name == service.name for effect in compiled.effects):
-        lines.append(f"Begins an update of {name} that cannot finish.")
+    for stall in (e for e in compiled.effects if e.action is Action.STALL and e.name == service.name):
+        lines.append(f"Begins an update of {name} that {'cannot' if stall.certain else 'may not'} finish.")
     if service.mode is Mode.GLOBAL and (rest := Counter({a: counts[a] for a in (Action.STOP, Action.START)})).total():
         lines.append(f"{name} runs on other nodes: {task_summary(rest)}.")
+    if not lines and not counts[Action.STOP] and may_stop(compiled.effects, service.name):
+        lines.append(f"Tasks of {name} may restart.")
     return lines
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from backends.change.predict.effects import Action
-from backends.change.predict.summary import task_counts, task_summary
+from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, Several
 from backends.change.service.changes import changed_values, changes, reordered_values, words
 from backends.change.service.edit import network_names
@@ -44,10 +44,11 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     told = ", ".join(f"{len(found)} {fate}" for fate, found in counts.items() if found)
     stops = sum(one.stops for one in fates)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
+    otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is touched."
     return Story(
         title,
         (
-            f"{plural(stops, 'task')} {verbs}." if stops else "No running task is touched.",
+            f"{plural(stops, 'task')} {verbs}." if stops else otherwise,
             f"Services: {told}." if told else "No service changes.",
         ),
         know=tuple(know if lost else ()),
@@ -94,7 +95,9 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     values = [replace(v, by_hand=shown.get(v.what, False)) for v in changed_values(found, network_names(snapshot))]
     values += reordered_values(before, after)
     counts = task_counts(compiled.effects, target.name)
-    summary = task_summary(counts) or "tasks are kept"
+    summary = task_summary(counts) or (
+        "tasks may restart" if may_stop(compiled.effects, target.name) else "tasks are kept"
+    )
     if service is not None and service.is_job:
         summary = f"runs again: {summary}"
     return ServiceFate(target.name, Fate.CHANGED, summary, counts.total() - counts[Action.START], tuple(values))

@@ -8,11 +8,11 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.change.predict import tasks
-from backends.change.predict.capacity import with_capacity
+from backends.change.predict.capacity import contended, with_capacity
 from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
-from backends.change.predict.other_tasks import affected
+from backends.change.predict.other_tasks import affected, unsettled
 from backends.change.predict.summary import warnings
-from backends.model import Mode, Resources, Service, ServiceNetwork
+from backends.model import Mode, Resources, RolloutConfig, Service, ServiceNetwork
 from tests.unit.change.world import GIB, by_id, node, task, world
 
 LABEL = PredictedEffect(Action.CHANGE, "node", "w1", "w1", fields=("Labels.a",))
@@ -91,3 +91,46 @@ def test_a_swarm_with_room_has_no_further_effects() -> None:
     assert _after(snapshot, LABEL) == []
     paused = replace(_swarm(_agent(5)), nodes=by_id(changed(snapshot.nodes["w1"], availability="pause")))
     assert _after(paused, LABEL) == []
+
+
+def _updated(snapshot, name, gib, order):
+    old, update = snapshot.services[name], tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {})
+    new = changed(old, resources=Resources(reserve_memory=gib * GIB), update_config=RolloutConfig(order=order))
+    return with_capacity(list(tasks.updated(old, new, update, snapshot)), new, snapshot)
+
+
+@pytest.mark.parametrize(("before", "after", "may_wait"), [(1, 1, False), (0, 1, False), (0, 2, True)])
+def test_start_first_needs_old_tasks_that_make_room(before, after, may_wait) -> None:
+    web = changed(_service("web", before), replicas=2)
+    snapshot = _swarm(*((web, task(f"t{slot}", "web", slot, "w1")) for slot in (1, 2)))
+    effects = _updated(replace(snapshot, listed={}), "web", after, "start-first")
+    assert [e.certain for e in effects if e.action is Action.STALL] == [False] * may_wait
+    assert {e.certain for e in effects if e.action is Action.REPLACE} == {not may_wait}
+    assert ("(there is room for 1 of 2 tasks): the update then waits" in " ".join(warnings(effects))) is may_wait
+
+
+@pytest.mark.parametrize(("gib", "doubtful"), [(3, set()), (4, {"db", "web"})])
+def test_the_services_of_a_drained_node_compete_for_room(gib, doubtful) -> None:
+    snapshot = _swarm((_service("web", gib), task("t-web", "web", 1, "w1")))
+    snapshot = replace(snapshot, nodes=by_id(*snapshot.nodes.values(), node("w2")))
+    drained = changed(snapshot.nodes["w1"], availability="drain")
+    effects = list(tasks.node_changed(drained, snapshot))
+    after = replace(snapshot, nodes={**snapshot.nodes, "w1": drained})
+    assert _actions(effects) == {(Action.MOVE, "db"), (Action.MOVE, "web")}
+    assert _actions(contended(effects, snapshot.services, after)) == {(Action.EVICT, name) for name in doubtful}
+
+
+def test_a_job_that_overcommits_a_node_by_itself_is_warned_of() -> None:
+    job = _service("job", 2, mode=Mode.REPLICATED_JOB, networks=(ServiceNetwork(target="n-app"),))
+    snapshot = _swarm((job, task("t-job", "job", 0, "w1", "complete", desired_state="complete")))
+    effects = _after(snapshot, PredictedEffect(Action.START, "task", owner="job"))
+    assert (Action.OVERCOMMIT, "job") in _actions(effects)
+    assert "repeatedly" in " ".join(warnings(effects))
+
+
+@pytest.mark.parametrize(("gib", "certain"), [(4, False), (9, True)])
+def test_a_successor_may_find_room_on_an_overcommitted_node(gib, certain) -> None:
+    snapshot = _swarm((_service("web", 0), task("t-web", "web", 1, "w1")))
+    (effect,) = _updated(snapshot, "web", gib, "stop-first")
+    weakened = unsettled(effect, [snapshot.nodes["w1"]], {"web": _service("web", gib)})
+    assert [each.certain for each in weakened if each.action is Action.EVICT] == [certain]

@@ -14,7 +14,7 @@ from backends.change.service.compile import new_spec
 from backends.change.service.ports import parse_ports, show_port
 from backends.change.service.references import CONFIG, SECRET
 from backends.change.service.requests import ServiceCreate
-from backends.model import Kind, Mode, Network, Service
+from backends.model import Kind, Network, Service
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.placement import Placement, placement
 from backends.state.relations import relations
@@ -155,7 +155,7 @@ def replicas_verdict(view: FormView) -> Line | None:
     if found is None or where is None:
         return None
     fitting = len(where.fitting)
-    if found.mode in (Mode.GLOBAL, Mode.GLOBAL_JOB):
+    if found.mode.is_global:
         return quiet(f"one on each of {plural(fitting, 'node')}")
     if not fitting:
         return ((f"{sym('look')} no node can run it", "warn"),)
