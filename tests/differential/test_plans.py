@@ -150,7 +150,8 @@ async def _no_room(trial):
     # WHEN the old tasks make no room for those with a reservation THEN the update may wait
     commands = Commands(trial.lab, 0, None)
     commands.state = trial.state
-    await trial.run("", "service update -d --publish-rm 80 --update-order stop-first --replicas 2 pinned")
+    options = "--publish-rm mode=host,target=80 --update-order stop-first --replicas 2"
+    await trial.run("", f"service update -d {options} pinned")
     plan = await trial.run("", f"service update -d {commands.half()} --update-order start-first pinned")
     assert "there is room for 1 of 2 tasks" in " ".join(warnings(plan.effects))
     await trial.run("", "service rm pinned")

@@ -97,6 +97,8 @@ class PredictedEffect:
     """True for a removed object that can be had again, or that only takes up room."""
     missing: bool = False
     """True for the forced removal of an object that does not exist."""
+    resumed: bool = False
+    """True where it is part of an earlier update that has been waiting for a node."""
     note: str = ""
     container: str = ""
     """ID of the container that is discarded with its anonymous volumes."""

@@ -93,6 +93,7 @@ def affected(
                 for effect in _enforced(node, causes, services, snapshot, node.id in node_ids, several_writes)
             ]
             found = [*dict.fromkeys(found), *_admitted([*effects, *found], snapshot)]
+            found += _resumed([*effects, *found], snapshot)
             if not found:
                 break
         return found
@@ -212,3 +213,11 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
     ended = {effect.id for effect in effects if effect.kind == "task" and effect.action in _ENDING}
     for service, pending, _ in competitors(ended, snapshot):
         yield PredictedEffect(Action.START, "task", owner=service.name, count=pending, certain=False, note="pending")
+
+
+def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
+    """The rest of the updates that wait for a pending task which may start."""
+    starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
+    known = {effect.id for effect in effects}
+    services = (service for service in snapshot.services.values() if service.name in starting)
+    return [effect for each in services for effect in tasks.update_resumed(each, snapshot) if effect.id not in known]

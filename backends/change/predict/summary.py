@@ -94,6 +94,8 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             yield f"The {effect.kind} {effect.name} is used by {effect.note}: removing it will fail."
         elif effect.action is Action.UNKNOWN and effect.kind != "volume":
             yield f"Unknown effect: {effect.note}."
+    if waiting := sorted({effect.owner for effect in effects if effect.resumed and effect.kind == "task"}):
+        yield f"An update of {listing(waiting, 3)} is waiting for a node. It may continue, and replace older tasks."
     overcommitted = [effect for effect in effects if effect.action is Action.OVERCOMMIT]
     for causes in dict.fromkeys(effect.note for effect in overcommitted):
         crowded = [effect for effect in overcommitted if effect.note == causes]

@@ -374,12 +374,28 @@ def _reconciled(
         yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
 
 
+def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """What follows if a pending task starts for which an update has been waiting."""
+    if service.update is None or service.update.state not in ("updating", "rollback_started") or service.is_job:
+        return
+    began = service.update.started or float("inf")
+    for slot in _slots(service, snapshot):
+        *older, newest = [task for task in slot.tasks if _is_active(task)] or [slot.tasks[-1]]
+        effects = [_effect(Action.STOP, task, service, snapshot, delayed=True) for task in older]
+        if newest is slot.holder and (newest.created or 0.0) < began:
+            effects += _replaced(slot, newest, service, snapshot, moves=False)
+        elif older:
+            effects += _reaped(slot, snapshot)
+        yield from (replace(effect, certain=False, resumed=True) for effect in effects)
+
+
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """What follows if the swarm rejects a task that has its node already. A completed task of a job runs again."""
     service = snapshot.services[task.service_id]
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
     if task.is_over:
-        yield from _maybe(_started(service)) if will_restart(service) and task.iteration == service.iteration else ()
+        if will_restart(service) and task.iteration == service.iteration:
+            yield replace(_effect(Action.START, task, service, snapshot, delayed=False), container="", certain=False)
     elif not will_restart(service):
         yield replace(_effect(Action.STOP, task, service, snapshot, delayed=True), certain=False)
     elif task.holds_room:

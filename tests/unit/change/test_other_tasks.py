@@ -12,7 +12,7 @@ from backends.change.predict.capacity import contended, with_capacity
 from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
 from backends.change.predict.other_tasks import affected, unsettled
 from backends.change.predict.summary import warnings
-from backends.model import Mode, Resources, RolloutConfig, Service, ServiceNetwork
+from backends.model import Mode, Resources, RolloutConfig, Service, ServiceNetwork, UpdateStatus
 from tests.unit.change.world import GIB, by_id, node, task, world
 
 LABEL = PredictedEffect(Action.CHANGE, "node", "w1", "w1", fields=("Labels.a",))
@@ -134,3 +134,22 @@ def test_a_successor_may_find_room_on_an_overcommitted_node(gib, certain) -> Non
     (effect,) = _updated(snapshot, "web", gib, "stop-first")
     weakened = unsettled(effect, [snapshot.nodes["w1"]], {"web": _service("web", gib)})
     assert [each.certain for each in weakened if each.action is Action.EVICT] == [certain]
+
+
+def test_each_completed_task_of_a_job_may_run_again() -> None:
+    job = _service("job", 2, mode=Mode.REPLICATED_JOB)
+    done = ((job, task(f"t{slot}", "job", slot, "w1", "complete", desired_state="complete")) for slot in (0, 1))
+    assert sum((e.action, e.owner) == (Action.START, "job") for e in _after(_swarm(*done), LABEL)) == 2
+
+
+def test_a_node_with_room_lets_a_waiting_update_continue() -> None:
+    web = changed(_service("web", 1, update=UpdateStatus(state="updating", started=10.0)), replicas=3)
+    own = ("old1", 1, "w1", "running", 1), ("new1", 1, "", "pending", 11), ("old2", 2, "w1", "running", 1)
+    own += (("new3", 3, "w1", "running", 11),)
+    snapshot = _swarm(*((web, changed(task(id, "web", *rest), created=at)) for id, *rest, at in own))
+    activated = changed(snapshot.nodes["mgr"], availability="active")
+    effects = _after(snapshot, *tasks.node_changed(activated, snapshot))
+    assert {(effect.action, effect.id) for effect in effects} == {(Action.STOP, "old1"), (Action.REPLACE, "old2")}
+    assert list(warnings(effects)) == [
+        "An update of web is waiting for a node. It may continue, and replace older tasks."
+    ]
