@@ -113,6 +113,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         yield f"Unknown: {nodes} cannot be read. If the image has a VOLUME without a mount, its data there is lost."
     if moves:
         yield from _left_behind(effects)
+    yield from _pending([e for e in effects if e.action is Action.EVICT and (moves or not e.certain)])
 
 
 def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
@@ -126,7 +127,9 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
             else:
                 advice = f" {places}: a placement constraint keeps a service with its data." if places else ""
                 yield f"{owners} may start on another node, without the data in {names}.{advice}"
-    evicted = [effect for effect in effects if effect.action is Action.EVICT]
+
+
+def _pending(evicted: Sequence[PredictedEffect]) -> Iterator[str]:
     for owner, reason, certain in dict.fromkeys((e.owner, e.note, e.certain) for e in evicted if e.note):
         cause = f"No node fits a new task of {owner}" if certain else f"A new task of {owner} may find no node"
         yield f"{cause} ({reason}): it {'' if certain else 'then '}stays pending after the old one has stopped."
