@@ -8,7 +8,6 @@ and before Docker 29.6 those of completed jobs. It goes by task ID, so running t
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from math import ceil
@@ -79,18 +78,18 @@ def affected(
 ) -> list[PredictedEffect]:
     """The further effects of a plan that may write the nodes with the IDs ``written``. ``services``, by name, and the
     snapshot's nodes are as the plan leaves them."""
-    if not written and not any(effect.kind == "task" for effect in effects):
-        return []
 
     def on(node_ids: Set[str]) -> list[PredictedEffect]:
         found: list[PredictedEffect] = []
         for _ in range(2):  # the tasks that the first round starts may be rejected in turn
             causes = [*effects, *found]
+            ended = {e.id for e in causes if e.kind == "task" and e.action in _ENDING and e.certain}
+            new = _new_claims(causes, services, snapshot)
             found = [
                 effect
-                for node in snapshot.nodes.values()
-                if node.availability == "active"
-                for effect in _enforced(node, causes, services, snapshot, node.id in node_ids, several_writes)
+                for id, node in snapshot.nodes.items()
+                if node.availability == "active" and (id in node_ids or new[id])
+                for effect in _enforced(node, ended, new[id], services, snapshot, id in node_ids, several_writes)
             ]
             found = [*dict.fromkeys(found), *_admitted([*effects, *found], snapshot)]
             found += _resumed([*effects, *found], snapshot)
@@ -125,15 +124,14 @@ def unsettled(
 
 def _enforced(
     node: Node,
-    effects: Sequence[PredictedEffect],
+    ended: Set[str],
+    new: Sequence[_Claim],
     services: Mapping[str, Service],
     snapshot: Snapshot,
     written: bool,
     several_writes: bool,
 ) -> Iterator[PredictedEffect]:
-    ended = {e.id for e in effects if e.kind == "task" and e.action in _ENDING and e.certain}
     before = list(_claims(node, services, snapshot))
-    new = list(_new_claims(node, effects, services, snapshot))
     after = [*(claim for claim in before if claim.task is not None and claim.task.id not in ended), *new]
     excess = _excess(after, node) + (_excess(before, node) if several_writes else [])
     excess = [claim for claim in excess if claim.task is None or claim.task.id not in ended]
@@ -168,25 +166,24 @@ def _claims(node: Node, services: Mapping[str, Service], snapshot: Snapshot) -> 
 
 
 def _new_claims(
-    node: Node, effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
-) -> Iterator[_Claim]:
-    """The tasks that a plan starts on a node. The scheduler is taken to spread replicas evenly."""
-    counts = Counter[str]()
+    effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
+) -> dict[str, list[_Claim]]:
+    """The tasks that a plan starts, by node ID. The scheduler is taken to spread replicas evenly."""
+    starting: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
         service = services.get(effect.owner) if effect.kind == "task" and effect.action in _STARTING else None
         if service is not None and _reserves(service.resources):
-            if not service.mode.is_global:
-                counts[service.name] += effect.count
-            elif effect.node == node.name:
-                counts[service.name] = 1
-    for name, count in counts.items():
-        service = services[name]
-        if node in (eligible := tasks.eligible_nodes(service, snapshot)):
-            claim = _Claim(service, service.resources)
+            starting.setdefault(service.name, []).append(effect)
+    claims: dict[str, list[_Claim]] = {id: [] for id in snapshot.nodes}
+    for name, own in starting.items():
+        service, count, named = services[name], sum(e.count for e in own), {e.node for e in own}
+        claim, eligible = _Claim(service, service.resources), tasks.eligible_nodes(service, snapshot)
+        for node in eligible:
             if service.mode.is_global:
-                yield claim
+                claims[node.id] += [claim] * (node.name in named)
             elif not _is_too_large(claim, node):
-                yield from [claim] * min(ceil(count / len(eligible)), _MOST_NEW_CLAIMS)
+                claims[node.id] += [claim] * min(ceil(count / len(eligible)), _MOST_NEW_CLAIMS)
+    return claims
 
 
 def _reserved(claim: _Claim) -> tuple[int, int]:
