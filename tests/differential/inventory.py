@@ -50,7 +50,7 @@ class Inventory:
         kept = (task for task in self.tasks.values() if task.get("NodeID") in paused and is_active(task))
         waiting |= {task["ServiceID"] for task in kept if not task.get("Slot")}
         for id, service in self.services.items():
-            if id not in waiting and service.get("UpdateStatus", {}).get("State") in ("updating", "rollback_started"):
+            if id not in waiting and self._is_updating(service):
                 busy.append(f"{service['Spec']['Name']} is updating")
         for node in self.nodes.values():
             if (node["Spec"]["Role"] == "manager") != ("ManagerStatus" in node):
@@ -61,6 +61,14 @@ class Inventory:
             if orphan or container["State"] == "removing":
                 busy.append(f"container {container['Name']} is being removed")
         return busy + ["the CA is being rotated"] * bool(self.swarm.get("rotating"))
+
+    def _is_updating(self, service):
+        status = service.get("UpdateStatus", {})
+        if status.get("State") == "rollback_started" and "Global" in service["Spec"]["Mode"]:
+            # If it began without tasks, it stays in this state also when a node gives it one.
+            own = (task for task in self.tasks.values() if task["ServiceID"] == service["ID"] and is_active(task))
+            return any(task["CreatedAt"] < status["StartedAt"] for task in own)
+        return status.get("State") in ("updating", "rollback_started")
 
 
 def is_active(task):

@@ -62,6 +62,8 @@ class Trial:
             self.sent[verb_of(request).name] += 1
         else:
             self.refused.append(f"{node}: {line}: {outcome.sentence}")
+        if done and line.startswith("kill -s TERM"):
+            await asyncio.to_thread(self._wait_for_exit, node, line.split()[3])
         quiet = not node or any(effect["kind"] == "task" or effect["action"] == "signal" for effect in effects)
         last = None if line.startswith(("swarm", "node rm")) else self.state
         problems = await self.settle(effects, done, QUIET if quiet else 0.0, last)
@@ -110,6 +112,15 @@ class Trial:
                 return
             previous = tasks
             await asyncio.sleep(quiet if tasks is not None else 0.15)
+
+    def _wait_for_exit(self, name, container):
+        """A process takes its time to handle a signal, or misses one that comes right after its start."""
+        deadline = time.monotonic() + 10
+        with contextlib.suppress(EngineError):  # removed by --rm
+            while self.lab.nodes[name].api("GET", f"/containers/{container}/json")["State"]["Running"]:
+                if time.monotonic() > deadline:
+                    return
+                time.sleep(0.1)
 
     def _commit(self, name, repository, tag):
         node = self.lab.nodes[name]
