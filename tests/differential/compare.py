@@ -12,7 +12,7 @@ _ENDS_TASK = ("stop", "replace", "move", "evict", "renew")
 _NEW_TASK = ("start", "replace", "move", "evict", "renew")
 _REJECTED = "assigned node no longer meets constraints"
 #: Rejections of one service after one command that show a loop.
-_LOOP = 25
+_LOOP = 15
 _GENERATED = re.compile(r"[0-9a-f]{64}")
 
 
@@ -39,12 +39,20 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
     return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed, before))
 
 
-def rejection_loops(effects, before: Inventory, after: Inventory):
-    """IDs of the services whose tasks the swarm keeps rejecting, where the plan warned of that."""
-    warned = {effect["owner"] for effect in effects if effect["action"] == "overcommit"}
-    new = (task for id, task in after.tasks.items() if id not in before.tasks and after.service_of(task) in warned)
-    rejected = Counter(task["ServiceID"] for task in new if task["Status"].get("Err") == _REJECTED)
-    return [id for id, count in rejected.items() if count >= _LOOP]
+def rejection_loops(effects, before: Inventory, after: Inventory, seen):
+    """IDs of the services whose tasks the swarm keeps rejecting: as the plan warned, or since an earlier command.
+    ``seen`` collects the rejected tasks, which soon leave the history."""
+    rejected = {id: task for id, task in after.tasks.items() if task["Status"].get("Err") == _REJECTED}
+    seen |= {id: task["ServiceID"] for id, task in rejected.items() if id not in before.tasks}
+    earlier = {task["ServiceID"] for task in before.tasks.values() if task["Status"].get("Err") == _REJECTED}
+    warned = {effect["owner"] for effect in effects if effect["action"] in ("overcommit", "renew")}
+    for id, count in Counter(seen.values()).items():
+        spec = after.services.get(id, {}).get("Spec")
+        # A task that comes to a node with its network, and goes again, makes the swarm write that node.
+        if spec and (
+            count >= _LOOP if spec["Name"] in warned else id in earlier and "Networks" in spec["TaskTemplate"]
+        ):
+            yield id
 
 
 def _covers(predicted, observed):

@@ -41,7 +41,7 @@ class Trial:
         self.refused = []
         """Commands that the plan accepted and the engine did not."""
         self.endless = 0
-        """Commands after which the swarm rejected tasks without end, as predicted; they are not compared."""
+        """Commands after which the swarm rejected tasks without end; they are not compared."""
 
     async def run(self, node, line, *, stdin=b""):
         """Returns the plan, or ``None`` where there was none."""
@@ -85,13 +85,13 @@ class Trial:
 
     async def settle(self, effects=None, done=True, quiet=QUIET, last=None):
         """Takes the next inventory. A late effect that this one misses is found with the next command."""
-        before, deadline = self.state, time.monotonic() + TIMEOUT
+        before, deadline, rejected = self.state, time.monotonic() + TIMEOUT, {}
         while True:
             with contextlib.suppress(EngineError):  # an election, or a locked manager
-                await self._tasks_at_rest(quiet, min(deadline, time.monotonic() + 15))
+                await self._tasks_at_rest(quiet, min(deadline, time.monotonic() + 10))
             try:
                 self.state = await asyncio.to_thread(inventory.take, self.lab, last)
-                if effects and (looping := rejection_loops(effects, before, self.state)):
+                if effects is not None and (looping := list(rejection_loops(effects, before, self.state, rejected))):
                     self.endless += 1
                     for id in looping:
                         self.lab.manager.api("DELETE", f"/services/{id}")
