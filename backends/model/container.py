@@ -6,6 +6,9 @@ from backends.model.base import STACK_LABEL, Key, Kind, Value
 
 _KIND = Kind.CONTAINER
 
+#: The label with the ID of a container's task.
+TASK_LABEL = "com.docker.swarm.task.id"
+
 
 class PortBinding(Value, frozen=True, kw_only=True):
     """Port of a container; ``host_port`` 0 is exposed but not published."""
@@ -88,7 +91,7 @@ class Container(Value, frozen=True, kw_only=True):
     @property
     def task_id(self) -> str:
         """ID of the task it runs for, or empty."""
-        return self.labels.get("com.docker.swarm.task.id", "")
+        return self.labels.get(TASK_LABEL, "")
 
     @property
     def stack(self) -> str:

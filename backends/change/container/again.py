@@ -15,6 +15,7 @@ from backends.change.service.container_parts import HEALTH, ULIMITS
 from backends.change.service.mounts import show_mount
 from backends.change.service.references import show_attachment
 from backends.change.spec import Spec, as_object, nested
+from backends.model.container import TASK_LABEL
 
 #: Labels that Compose and Swarm write: they would take the new container for one of their own.
 _OWNED_LABELS = ("com.docker.compose.", "com.docker.swarm.", "com.docker.stack.")
@@ -133,7 +134,7 @@ def unexpressed(inspected: Spec, request: ContainerRun, skipped_networks: Collec
 
 def _unexpressed_endpoints(inspected: Spec, body: Spec, skipped: Collection[str]) -> Iterator[str]:
     """Names the addresses and priorities on the container's networks that the create request ``body`` lacks."""
-    if nested(inspected, "Config", "Labels", "com.docker.swarm.task.id"):
+    if nested(inspected, "Config", "Labels", TASK_LABEL):
         return  # Swarm assigns all addresses of a task
     written = nested(body, "NetworkingConfig", "EndpointsConfig") or {}
     own_mac = nested(inspected, "Config", "MacAddress")

@@ -12,8 +12,7 @@ from backends.change.predict.volumes import anonymous_paths, mounts_of
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import segment
 from backends.model import MountSpec, Snapshot
-
-_TASK_LABEL = "com.docker.swarm.task.id"
+from backends.model.container import TASK_LABEL
 
 
 async def created(name: str, body: Spec, inspector: Inspector) -> list[PredictedEffect]:
@@ -38,7 +37,7 @@ def acted(
     """``POST /containers/ID/ACT``, or ``DELETE`` as the act ``remove``, on a container as it was inspected."""
     name, id = str(details.get("Name", "")).removeprefix("/"), str(details.get("Id", ""))
     host, running = as_object(details.get("HostConfig")), bool(nested(details, "State", "Running"))
-    task_id = str(nested(details, "Config", "Labels", _TASK_LABEL) or "")
+    task_id = str(nested(details, "Config", "Labels", TASK_LABEL) or "")
 
     def effect(action: Action, *fields: str) -> PredictedEffect:
         return PredictedEffect(action, "container", name, id, snapshot.node_name(snapshot.node_id), fields=fields)

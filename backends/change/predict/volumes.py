@@ -18,6 +18,7 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import filters, query, segment
 from backends.errors import BackendError
 from backends.model import MountSpec, Service
+from backends.model.container import TASK_LABEL
 
 
 def is_generated(name: str) -> bool:
@@ -65,7 +66,7 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
     """For each effect of a plan, the anonymous volumes that go with the container which it discards."""
     snapshot = inspector.snapshot
-    effects = await asyncio.gather(*(_with_container(effect, inspector) for effect in effects))
+    effects = await _with_containers(effects, inspector)
     by_node: dict[str, dict[str, int]] = {}
     for index, effect in enumerate(effects):
         if effect.container:
@@ -106,15 +107,27 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
     return volumes
 
 
-async def _with_container(effect: PredictedEffect, inspector: Inspector) -> PredictedEffect:
-    """A task that is ready to start has its container and its volumes, but does not report them yet."""
-    task = inspector.snapshot.tasks.get(effect.id) if effect.kind == "task" else None
-    if task is None or task.container_id or task.state != "ready":
-        return effect
-    found = await _containers(inspector, task.node_id, [task.id], "name")
-    if found is None:  # its node cannot be read, so that its volumes are derived from the spec
-        return replace(effect, container=task.id, certain=False)
-    return replace(effect, container=str(found[0].get("Id")), certain=False) if found else effect
+async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
+    """A task reports its container only once that has started. One that is ready, or that was ended before its start,
+    may have a container with volumes all the same."""
+    tasks = inspector.snapshot.tasks
+    discarding = [e for e in effects if e.kind == "task" and e.action is not Action.START and e.id in tasks]
+    by_node: dict[str, list[str]] = {}
+    for task in {effect.id: tasks[effect.id] for effect in discarding}.values():
+        if task.node_id in inspector.snapshot.nodes and not task.container_id and task.state != "pending":
+            by_node.setdefault(task.node_id, []).append(task.id)
+    containers: dict[str, str] = {}
+    listings = await asyncio.gather(*(_containers(inspector, node, ids, "name") for node, ids in by_node.items()))
+    for ids, listed in zip(by_node.values(), listings, strict=True):
+        if listed is None:  # on a node that cannot be read, any ID leads to the volumes of the spec
+            containers |= {id: id for id in ids if tasks[id].state == "ready"}
+        containers |= {str(nested(each, "Labels", TASK_LABEL)): str(each.get("Id")) for each in listed or ()}
+    return [
+        replace(effect, container=containers[effect.id], certain=False)
+        if effect.kind == "task" and effect.action is not Action.START and effect.id in containers
+        else effect
+        for effect in effects
+    ]
 
 
 async def _containers(inspector: Inspector, node_id: str, values: Sequence[str], by: str) -> list[Spec] | None:

@@ -20,6 +20,7 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackRemove
 from backends.change.steps import ApiCall, Compiled, filters, query, segment
 from backends.model import Kind, Network, Node, Service
+from backends.model.container import TASK_LABEL
 
 #: The writes that are understood, by their first and last path segments; ``remove`` is a DELETE.
 _ACTS = {
@@ -241,7 +242,7 @@ class _Predictor:
         elif act == "join":
             effects = swarm.joined(self._snapshot)
         elif act == "leave":
-            of_tasks = query(all="1", filters=filters(label=["com.docker.swarm.task.id"]))
+            of_tasks = query(all="1", filters=filters(label=[TASK_LABEL]))
             effects = swarm.left(await self._inspector.objects(f"/containers/json{of_tasks}"), self._snapshot)
         elif act == "unlock":
             effects = [PredictedEffect(Action.START, "swarm", node=self._node)]

@@ -55,6 +55,20 @@ def _removal_of_db(image_volumes, *mounts, image="mysql:8"):
     return asyncio.run(predicted(compiled, Inspector(snapshot, Manager(image_volumes), engine_of))).effects, asked
 
 
+def test_a_task_that_was_rejected_before_its_start_has_volumes_too() -> None:
+    volume = {"Type": "volume", "Name": "a" * 64, "Destination": "/scratch"}
+    container = {"Id": "c-db", "Labels": {"com.docker.swarm.task.id": "t-db1"}, "Mounts": [volume]}
+
+    class Engine(Manager):
+        async def call(self, method, path, **_):
+            return [container] if path.startswith("/containers/json") else None
+
+    snapshot = replace(world(), tasks=by_id(task("t-db1", "s-db", 1, "mgr", "rejected", desired_state="shutdown")))
+    compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/services/db"),))
+    effects = asyncio.run(predicted(compiled, Inspector(snapshot, Engine(None)))).effects
+    assert [(v.name, v.path) for v in lost_volumes(effects)] == [("a" * 64, "/scratch")]
+
+
 def test_volumes_on_an_unreachable_node_come_from_spec_and_image() -> None:
     mounts = MountSpec(target="/scratch"), MountSpec(source="kept", target="/var/lib/mysql/")
     effects, _ = _removal_of_db(["/var/lib/mysql", "/var/log"], *mounts)
