@@ -43,14 +43,17 @@ class SpecUpdate:
         """Whether the last write changed the endpoint."""
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
-    def is_dirty(self, task: Task, node_matches: bool) -> bool:
-        """Whether the updater replaces a task (``IsTaskDirty``)."""
+    def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
+        """Whether the updater replaces a task (``IsTaskDirty``); ``None`` where that depends on ports which it had in a
+        spec that is no longer stored."""
         current, wanted = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
         if template != wanted:
             return _unplaced(template) != _unplaced(wanted) or not node_matches
         # The API does not show a task's endpoint spec: it is that of the spec which the task was created from.
         origin = self.before if template == current else self.previous
+        if as_object(origin.get("TaskTemplate")) != template:
+            return None
         return origin.get("EndpointSpec") != self.after.get("EndpointSpec")
 
 
@@ -213,7 +216,8 @@ def _rolled(
     needs no replacement is kept."""
     tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
     fits = {task.id: matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
-    clean = [task for task in tasks if not update.is_dirty(task, fits[task.id])]
+    dirty = {task.id: update.is_dirty(task, fits[task.id]) for task in tasks}
+    clean = [task for task in tasks if not dirty[task.id]]
     kept = min(clean or tasks, key=lambda task: task.state != "running")
     for other in (task for task in tasks if task is not kept):
         # Not certain: a write that changes nothing leaves the waiting update as it is.
@@ -222,6 +226,8 @@ def _rolled(
         yield replace(effect, action=Action.EVICT, note="it is pending now") if stranded else effect
     if not clean:
         yield from _replaced(slot, kept, service, snapshot, moves=bool(kept.node_id) and not fits[kept.id])
+    elif dirty[kept.id] is None:
+        yield from _maybe(_replaced(slot, kept, service, snapshot, moves=False))
     elif len(tasks) > 1:
         yield from _reaped(slot, snapshot)
 

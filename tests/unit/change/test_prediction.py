@@ -309,3 +309,18 @@ def test_a_name_of_one_letter_is_refused_before_it_is_sent() -> None:
     plan = planned("run -d --name c alpine")
     assert plan.verdict is Verdict.REFUSE
     assert "Invalid container name (c)" in str(plan.findings)
+
+
+@pytest.mark.parametrize(("writes", "certain"), [(1, []), (2, [False])])
+def test_the_ports_of_a_task_that_is_older_than_the_previous_spec_are_unknown(writes, certain) -> None:
+    # GIVEN a task that was kept when its service got a port together with a placement preference
+    first = {"TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
+    second = {
+        "TaskTemplate": first["TaskTemplate"] | {"Placement": {"Preferences": [{}]}},
+        "EndpointSpec": {"Ports": [{}]},
+    }
+    snapshot = replace(world(), tasks=by_id(task("t-db1", "s-db", 1, "w1")))
+    db = changed(snapshot.services["s-db"], constraints=())
+    # WHEN its first spec returns THEN it stays, which is known only as long as that is the previous spec
+    update = tasks.SpecUpdate(second, first, first if writes == 1 else second, {"t-db1": first["TaskTemplate"]})
+    assert [e.certain for e in tasks.updated(db, db, update, snapshot) if e.action is Action.REPLACE] == certain
