@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import pty
+import re
 import signal
 import sys
 import tempfile
@@ -20,6 +21,15 @@ from tests.lab.lab import Lab
 
 pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
+
+
+async def _whole_request(start: bytes, reader: asyncio.StreamReader) -> bytes:
+    """The client sends headers and body separately. Killed between the two, it leaves the engine waiting."""
+    while b"\r\n\r\n" not in start:
+        start += await reader.readexactly(1)
+    headers, _, body = start.partition(b"\r\n\r\n")
+    length = int(re.search(rb"(?i)content-length: *(\d+)", headers)[1])
+    return start + await reader.readexactly(length - len(body))
 
 
 class Deploy:
@@ -48,6 +58,7 @@ class Deploy:
                     if data.startswith(b"POST ") and b"/services/create" in data:
                         self._creates += 1
                         if self._creates == 2:
+                            data = await _whole_request(data, reader)
                             self.held.set()
                             await self.release.wait()
                             if self.drop:
