@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import json
 import time
@@ -151,12 +152,16 @@ async def test_events_of_a_node_whose_clock_is_off_stand_where_they_belong(
     hosts = {name: swarm.servers[name].api.host for name in ("manager-1", "worker-1")}
     heard = [swarm.servers[name].counters.requests for name in hosts]
     await until(lambda: all(requests.get("/events", 0) for requests in heard), "the streams")
-    # WHEN things happen on both in turn
+    ids = [swarm.id(name) for name in hosts]
+    await until(lambda: all(id in swarm.cluster.snapshot.clocks for id in ids), "the clock offsets")
+    error = sum(swarm.cluster.snapshot.clocks[id].error for id in ids)
+    # WHEN things happen on both in turn, further apart than the error of the measured offsets
     world = swarm.servers["manager-1"].world
     for number, name in enumerate(("manager-1", "worker-1") * 4):
         box = next(iter(hosts[name].containers.values()))
         world.tell_container(hosts[name], box, f"exec_create: step {number}")
         await until(lambda n=number: any(f"step {n}" in e.action for e in swarm.cluster.events.tail(99)), "it")  # type: ignore[misc]
+        await asyncio.sleep(error)
     # THEN they are told in turn, by our clock, with the engine's own stamp beside it
     await events.run(swarm.cluster, given("events", since="1m"), Style())
     rows = [row for row in told(capfd) if "step" in str(row.get("action"))]
