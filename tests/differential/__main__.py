@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import sys
 import tempfile
@@ -12,15 +13,30 @@ from tests.differential.commands import Commands
 from tests.differential.trial import own_lab
 
 
+def save_evidence(effects, before, after):
+    """A seed does not repeat the scheduler's choices, so a finding is diagnosed from this file."""
+
+    def as_json(state):
+        parts = {name: part for name, part in vars(state).items() if isinstance(part, dict)}
+        return {name: {str(key): value for key, value in part.items()} for name, part in parts.items()}
+
+    with tempfile.NamedTemporaryFile("w", prefix="finding-", suffix=".json", delete=False) as file:
+        json.dump({"effects": effects, "before": as_json(before), "after": as_json(after)}, file, indent=1)
+    return file.name
+
+
 async def main(count, seed):
     async with own_lab(f"plans-{os.getpid()}", os.getpid()) as trial:
         with tempfile.TemporaryDirectory() as folder:
             commands = Commands(trial.lab, seed, Path(folder))
-            while trial.sent.total() < count:
+            while trial.sent.total() - trial.endless < count:
                 node, line = commands.next(trial.state)
                 print(trial.sent.total(), node or "swarm", " ".join(line.split()), flush=True)
                 known = len(trial.findings), len(trial.refused)
+                before = trial.state
                 await trial.run(node, line)
+                if trial.findings[known[0] :]:
+                    print("EVIDENCE", save_evidence(trial.effects, before, trial.state))
                 for label, texts in (("FINDING", trial.findings[known[0] :]), ("REFUSED", trial.refused[known[1] :])):
                     print(*(f"{label} {text}\n" for text in texts), end="", flush=True)
     print(", ".join(f"{verb} {times}" for verb, times in sorted(trial.sent.items())))

@@ -6,11 +6,10 @@ import re
 from collections import Counter
 from typing import NamedTuple
 
-from tests.differential.inventory import TASK_LABEL, Inventory, is_active
+from tests.differential.inventory import TASK_LABEL, Inventory, is_active, is_rejected
 
 _ENDS_TASK = ("stop", "replace", "move", "evict", "renew")
 _NEW_TASK = ("start", "replace", "move", "evict", "renew")
-_REJECTED = "assigned node no longer meets constraints"
 #: Rejections of one service after one command that show a loop.
 _LOOP = 15
 _GENERATED = re.compile(r"[0-9a-f]{64}")
@@ -39,20 +38,14 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
     return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed, before))
 
 
-def rejection_loops(effects, before: Inventory, after: Inventory, seen):
-    """IDs of the services whose tasks the swarm keeps rejecting: as the plan warned, or since an earlier command.
-    ``seen`` collects the rejected tasks, which soon leave the history."""
-    rejected = {id: task for id, task in after.tasks.items() if task["Status"].get("Err") == _REJECTED}
-    seen |= {id: task["ServiceID"] for id, task in rejected.items() if id not in before.tasks}
-    earlier = {task["ServiceID"] for task in before.tasks.values() if task["Status"].get("Err") == _REJECTED}
-    warned = {effect["owner"] for effect in effects if effect["action"] in ("overcommit", "renew")}
-    for id, count in Counter(seen.values()).items():
-        spec = after.services.get(id, {}).get("Spec")
-        # A task that comes to a node with its network, and goes again, makes the swarm write that node.
-        if spec and (
-            count >= _LOOP if spec["Name"] in warned else id in earlier and "Networks" in spec["TaskTemplate"]
-        ):
-            yield id
+def warned_of_rejections(effects):
+    return {effect["owner"] for effect in effects if effect["action"] in ("overcommit", "renew")}
+
+
+def rejection_loops(warned, before: Inventory, after: Inventory, rejected):
+    """IDs of the services whose tasks the swarm keeps rejecting, as a plan has ``warned``."""
+    counts = Counter(service for id, service in rejected.items() if id not in before.tasks)
+    return [id for id, service in after.services.items() if counts[id] >= _LOOP and service["Spec"]["Name"] in warned]
 
 
 def _covers(predicted, observed):
@@ -234,8 +227,8 @@ def _new_tasks(effects, before, after, complete):
         return
     new = [task for id, task in after.tasks.items() if id not in before.tasks]
     # A node may be written several times, and each time the swarm rejects the successor of what it rejected before.
-    rejecting = {effect["owner"] for effect in effects if effect["action"] in ("renew", "overcommit")}
-    again = Counter(after.service_of(task) for task in new if task["Status"].get("Err") == _REJECTED)
+    rejecting = warned_of_rejections(effects)
+    again = Counter(after.service_of(task) for task in new if is_rejected(task))
     # So many successors of a service may stay pending, whichever they are.
     doubtful = Counter(effect["owner"] for effect in effects if effect["action"] == "evict" and not effect["certain"])
     started = Counter(after.service_of(task) for task in new)

@@ -82,12 +82,19 @@ def _at_rest(task):
         return False
     if state == "pending":
         return desired == "shutdown" or bool(task["Status"].get("Err"))
-    return (state == "running" and desired == "running") or (state in ENDED and desired != "running")
+    # A task that ends while it waits for its predecessor to stop gets a successor after that wait: up to a minute.
+    return (state == "running" and desired == "running") or (state in ENDED and desired not in ("ready", "running"))
 
 
-def at_rest(lab: Lab):
-    """The swarm's tasks if it is working on none, else ``None``: a cheap look before a whole inventory."""
+def is_rejected(task):
+    return task["Status"].get("Err") == "assigned node no longer meets constraints"
+
+
+def at_rest(lab: Lab, rejected):
+    """The swarm's tasks if it is working on none, else ``None``: a cheap look before a whole inventory.
+    ``rejected`` collects the service of each rejected task, since these soon leave the history."""
     tasks = lab.manager.api("GET", "/tasks")
+    rejected |= {task["ID"]: task["ServiceID"] for task in tasks if is_rejected(task)}
     down = {node["ID"] for node in lab.manager.api("GET", "/nodes") if node["Status"]["State"] == "down"}
     settled = all(task.get("NodeID") in down or _at_rest(task) for task in tasks)
     return sorted((task["ID"], task["Version"]["Index"]) for task in tasks) if settled else None

@@ -17,7 +17,7 @@ from backends.change.run.outcome import OutcomeState
 from backends.change.verbs import verb_of
 from tests.differential import inventory
 from tests.differential.commands import add_database_image
-from tests.differential.compare import mismatches, rejection_loops
+from tests.differential.compare import mismatches, rejection_loops, warned_of_rejections
 from tests.lab import lab as labs
 from tests.lab.engine_api import EngineError, wait_for
 from tests.lab.images import BOX
@@ -42,6 +42,9 @@ class Trial:
         """Commands that the plan accepted and the engine did not."""
         self.endless = 0
         """Commands after which the swarm rejected tasks without end; they are not compared."""
+        self.effects = []
+        """The last prediction."""
+        self._warned = set()
 
     async def run(self, node, line, *, stdin=b""):
         """Returns the plan, or ``None`` where there was none."""
@@ -56,6 +59,8 @@ class Trial:
         if not isinstance(prepared, Prepared) or (prepared.plan.verdict is Verdict.REFUSE and not prepared.plan.fatal):
             return None
         effects = [effect for step in prepared.plan.requests for effect in step.get("effects", ())]
+        self.effects = effects
+        self._warned |= warned_of_rejections(effects)
         outcome = await changer.take(prepared, override=True)
         done = outcome.state is OutcomeState.DONE
         if done:
@@ -88,10 +93,10 @@ class Trial:
         before, deadline, rejected = self.state, time.monotonic() + TIMEOUT, {}
         while True:
             with contextlib.suppress(EngineError):  # an election, or a locked manager
-                await self._tasks_at_rest(quiet, min(deadline, time.monotonic() + 10))
+                await self._tasks_at_rest(quiet, min(deadline, time.monotonic() + 10), rejected)
             try:
                 self.state = await asyncio.to_thread(inventory.take, self.lab, last)
-                if effects is not None and (looping := list(rejection_loops(effects, before, self.state, rejected))):
+                if effects is not None and (looping := rejection_loops(self._warned, before, self.state, rejected)):
                     self.endless += 1
                     for id in looping:
                         self.lab.manager.api("DELETE", f"/services/{id}")
@@ -102,12 +107,13 @@ class Trial:
                 problems = [str(error)]
             if not problems or time.monotonic() > deadline:
                 return problems
+            quiet = QUIET
             await asyncio.sleep(0.3)
 
-    async def _tasks_at_rest(self, quiet, deadline):
+    async def _tasks_at_rest(self, quiet, deadline, rejected):
         previous = None
         while quiet and time.monotonic() < deadline:
-            tasks = await asyncio.to_thread(inventory.at_rest, self.lab)
+            tasks = await asyncio.to_thread(inventory.at_rest, self.lab, rejected)
             if tasks is not None and tasks == previous:
                 return
             previous = tasks
