@@ -146,9 +146,13 @@ async def plan(
     instead = verb_of(request).steps
     if instead is not None:
         compiled = replace(compiled, steps=instead(request, snapshot))
-    inspector = Inspector(snapshot, lookup, engine_of, other_tasks)
+    return await plan_of(compiled, Inspector(snapshot, lookup, engine_of, other_tasks), around)
+
+
+async def plan_of(compiled: Compiled, inspector: Inspector, around: Surroundings | None = None) -> Plan:
+    """Predicts the effects of compiled writes and describes them. Raises ``BackendError``."""
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
-    return preview(request, inspector.snapshot, compiled, around=around)
+    return preview(compiled.request, inspector.snapshot, compiled, around=around)
 
 
 def preview(

@@ -54,6 +54,8 @@ class MountSpec(Value, frozen=True, kw_only=True):
     read_only: bool = False
     driver: str = ""
     """Driver of the volume; empty for the engine's own."""
+    filesystem: str = ""
+    """The driver's option ``type``, such as ``nfs``."""
 
 
 class Resources(Value, frozen=True, kw_only=True):

@@ -351,6 +351,8 @@ class Limit(Struct, frozen=True):
     """Tasks that it is enough for; ``None`` where that is not known."""
     text: str = ""
     """Free amount: ``244 free``, ``12.1 GiB free``, ``none reserved``."""
+    by_node: tuple[int, ...] = ()
+    """``more`` for each node, where the limit applies per node and is known."""
 
 
 class Room(Struct, frozen=True):
@@ -369,7 +371,10 @@ class Room(Struct, frozen=True):
         """Number of further tasks that fit; ``None`` where nothing limits them."""
         if not self.nodes:
             return 0
-        return min((limit.more for limit in self.limits if limit.more is not None), default=None)
+        totals = [limit.more for limit in self.limits if limit.more is not None]
+        if by_node := [limit.by_node for limit in self.limits if limit.by_node]:
+            totals.append(sum(min(counts) for counts in zip(*by_node, strict=True)))
+        return min(totals, default=None)
 
     @property
     def short(self) -> Limit | None:
@@ -389,30 +394,33 @@ def room(service: Service, snapshot: Snapshot) -> Room:
 
 
 def _limits(service: Service, nodes: tuple[Node, ...], index: Relations) -> Iterator[Limit]:
+    def per_node(what: str, counts: list[int], text: str) -> Limit:
+        return Limit(what, sum(counts), text, tuple(counts))
+
+    def resource(what: str, free: list[int], wanted: int, text: str) -> Limit:
+        if Kind.TASK not in index.snapshot.listed:
+            return Limit(what, None)
+        return per_node(what, [amount // wanted for amount in free], text) if wanted else Limit(what, None, text)
+
     wants = service.resources
-    known = Kind.TASK in index.snapshot.listed
     if wants.reserve_memory:
         free = [max(0, node.memory - reserved(node, index, attrgetter("reserve_memory"))) for node in nodes]
-        text = f"{sum(free) / 2**30:.3g} GiB free" if known else ""
-        yield Limit("memory", sum(one // wants.reserve_memory for one in free) if known else None, text)
+        yield resource("memory", free, wants.reserve_memory, f"{sum(free) / 2**30:.3g} GiB free")
     else:
         yield Limit("memory", None, "none reserved")
     if wants.reserve_cpu:
-        spare = [max(0, node.nano_cpus - reserved(node, index, attrgetter("reserve_cpu"))) for node in nodes]
-        text = f"{sum(spare) / 1e9:.3g} cpu free" if known else ""
-        yield Limit("cpu", sum(one // wants.reserve_cpu for one in spare) if known else None, text)
+        free = [max(0, node.nano_cpus - reserved(node, index, attrgetter("reserve_cpu"))) for node in nodes]
+        yield resource("cpu", free, wants.reserve_cpu, f"{sum(free) / 1e9:.3g} cpu free")
     for kind, wanted in wants.reserve_generic:
-        left = [max(0, dict(node.generic).get(kind, 0) - reserved(node, index, generic_of(kind))) for node in nodes]
-        more = sum(one // wanted for one in left) if known and wanted else None
-        yield Limit(kind, more, f"{sum(left)} free" if known else "")
+        free = [max(0, dict(node.generic).get(kind, 0) - reserved(node, index, generic_of(kind))) for node in nodes]
+        yield resource(kind, free, wanted, f"{sum(free)} free")
     yield from _free_addresses(service, index)
-    if service.max_per_node and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
+    if (most := service.max_per_node) and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         held = [sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t)) for node in nodes]
-        more = sum(max(0, service.max_per_node - one) for one in held)
-        yield Limit("per node", more, f"at most {service.max_per_node}")
+        yield per_node("per node", [max(0, most - count) for count in held], f"at most {most}")
     if any(port.mode == "host" and port.published for port in service.ports):
         mine = {t.node_id for t in index.tasks_of(service.id) if t.holds_room}
-        yield Limit("ports", sum(1 for node in nodes if node.id not in mine), "one a node")
+        yield per_node("ports", [int(node.id not in mine) for node in nodes], "one a node")
 
 
 def _free_addresses(service: Service, index: Relations) -> Iterator[Limit]:

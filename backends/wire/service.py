@@ -111,9 +111,16 @@ def resources(found: ResourcesWire | None) -> Resources:
     )
 
 
-def _driver(mount: MountWire) -> str:
-    options = mount.VolumeOptions
-    return options.DriverConfig.Name if options is not None and options.DriverConfig is not None else ""
+def _mount(mount: MountWire) -> MountSpec:
+    driver = mount.VolumeOptions.DriverConfig if mount.VolumeOptions is not None else None
+    return MountSpec(
+        type=mount.Type,
+        source=mount.Source,
+        target=mount.Target,
+        read_only=mount.ReadOnly,
+        driver=driver.Name if driver is not None else "",
+        filesystem=(driver.Options or {}).get("type", "") if driver is not None else "",
+    )
 
 
 def _health(check: HealthcheckWire | None) -> Healthcheck | None:
@@ -177,10 +184,7 @@ def _service(s: ServiceWire) -> Service:
         user=box.User,
         workdir=box.Dir,
         hostname=box.Hostname,
-        mounts=tuple(
-            MountSpec(type=m.Type, source=m.Source, target=m.Target, read_only=m.ReadOnly, driver=_driver(m))
-            for m in box.Mounts or ()
-        ),
+        mounts=tuple(map(_mount, box.Mounts or ())),
         configs=tuple((c.ConfigName, c.File.Name if c.File else "") for c in box.Configs or ()),
         secrets=tuple((c.SecretName, c.File.Name if c.File else "") for c in box.Secrets or ()),
         config_ids=tuple(c.ConfigID for c in box.Configs or ()),

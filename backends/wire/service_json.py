@@ -8,10 +8,17 @@ from backends.wire.common import Named, Version
 from backends.wire.lenient import StrList, StrMap, Wire
 
 
+class VolumeDriverWire(Wire):
+    """``DriverConfig`` of a volume mount."""
+
+    Name: str = ""
+    Options: dict[str, str] | None = None
+
+
 class VolumeOptionsWire(Wire):
     """``VolumeOptions`` of a mount."""
 
-    DriverConfig: Named | None = None
+    DriverConfig: VolumeDriverWire | None = None
 
 
 class MountWire(Wire):

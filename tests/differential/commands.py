@@ -88,6 +88,7 @@ class Commands:
         overlay, secret = self.overlay(), self.named("secrets")
         options += " " + self.some(
             *("--mount type=volume,dst=/scratch", "--mount type=volume,src=shared,dst=/shared"),
+            f"--mount type=volume,src=own{self.number},dst=/own",
             *(f"--constraint {self.pick(_CONSTRAINTS)}", "--mount type=tmpfs,dst=/data", "-e A=1 -e B=2"),
             *(overlay and f"--network {overlay}", secret and f"--secret {secret}"),
         )

@@ -35,6 +35,7 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
             for fact, effect in predicted
             if effect["certain"] and not _is_optional(fact, effect) and not any(_covers(fact, o) for o in observed)
         ]
+    problems += [*_data_left_behind(effects, before, after), *_outages(effects, before, after)]
     return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed, before))
 
 
@@ -248,6 +249,41 @@ def _new_tasks(effects, before, after, complete):
         most[service] += again[service] if service in rejecting else 0
         if not least[service] <= started[service] <= most[service] and not most[""]:
             yield f"{started[service]} new tasks of {service}, predicted {least[service]} to {most[service]}"
+
+
+def _named_volumes(task):
+    mounts = task["Spec"].get("ContainerSpec", {}).get("Mounts", ())
+    return {mount["Source"] for mount in mounts if mount["Type"] == "volume" and mount.get("Source")}
+
+
+def _running(inventory):
+    return [task for task in inventory.tasks.values() if task["Status"]["State"] == "running" and task.get("ServiceID")]
+
+
+def _data_left_behind(effects, before, after):
+    """A replica that ran before, or a service's first task, starts on a node that did not have its named volume."""
+    warned = {(e["owner"].partition(".")[0], e["name"]) for e in effects if e["action"] == "abandon"}
+    for task in (task for task in _running(after) if task.get("Slot")):
+        service, node = after.service_of(task), after.host(task["NodeID"])
+        slot = [old for old in before.tasks.values() if _slot(old) == _slot(task)]
+        ran = any(map(is_active, slot)) and any(
+            old["Status"].get("ContainerStatus", {}).get("ContainerID") for old in slot
+        )
+        first = all(old["ServiceID"] != task["ServiceID"] for old in _running(before))
+        for volume in _named_volumes(task) if ran or first else ():
+            empty = (node, volume) not in before.volumes and volume in before.volumes.values()
+            if empty and (service, volume) not in warned:
+                yield f"{service} started on {node} without the data in {volume}"
+
+
+def _outages(effects, before, after):
+    """A service that is left without a task counts as a loss, unless the plan says that this is uncertain."""
+    left = {task.get("ServiceID") for task in after.tasks.values() if is_active(task)}
+    doubtful = {e["owner"] for e in effects if e["action"] in _ENDS_TASK and not e["certain"]}
+    for id in ({task["ServiceID"] for task in _running(before)} - left) & after.services.keys():
+        name = after.services[id]["Spec"]["Name"]
+        if name not in doubtful and all(effect["risk"] != "loses" for effect in effects):
+            yield f"{name} lost its last task below the risk level loses"
 
 
 def _risk(effects, observed, before):

@@ -50,6 +50,7 @@ async def test_every_verb(trial, tmp_path):
     await _anonymous_volumes(trial)
     await _inherited_volumes(trial)
     await _moves(trial, tmp_path)
+    await _data_stays_behind(trial)
     await _no_room(trial)
     await _overcommitted(trial, tmp_path)
     await _in_use(trial, tmp_path)
@@ -129,6 +130,32 @@ async def _moves(trial, folder):
     await trial.run("", "node update --availability active worker1")
     assert (await deploy("worker1", 0)).verdict is Verdict.CONFIRM
     await trial.run("", "stack rm mv")
+
+
+async def _data_stays_behind(trial):
+    async def loses(line, text):
+        plan = await trial.run("", line)
+        assert text in " ".join(plan.warned), line
+        assert plan.verdict is Verdict.CONFIRM, line
+
+    # GIVEN a service with a volume that is pending since its only node was drained
+    create = f"service create {QUICK} {QUICK_ROLLOUT} --name db --constraint node.labels.db==1"
+    await trial.run("", "node update --label-add db=1 worker1")
+    await trial.run("", f"{create} --mount src=tables,dst=/db {BOX}")
+    await trial.run("", "node update --availability drain worker1")
+    # WHEN a label starts it elsewhere, or it restarts on a paused node, THEN its data stays behind
+    await loses("node update --label-add db=1 worker2", "The data in tables stays on worker1")
+    await trial.run("", "node update --availability active worker1")
+    await trial.run("", "node update --availability pause worker2")
+    await loses("service update -d --force db", "The data in tables stays on worker2")
+    await trial.run("", "service rm db")
+    # WHEN a global service changes its only node, or loses it, THEN that counts as a loss too
+    await trial.run("", "node update --availability active --label-add db=2 worker2")
+    await trial.run("", f"{create} --mode global --mount src=certs,dst=/db {BOX}")
+    constraints = "--constraint-rm node.labels.db==1 --constraint-add node.labels.db==2"
+    await loses(f"service update -d {constraints} db", "The data in certs stays on worker1")
+    await loses("node update --label-rm db worker2", "The service db stops")
+    await trial.run("", "service rm db")
 
 
 async def _no_room(trial):

@@ -209,7 +209,7 @@ def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
 def _moved(
     service: Service, tasks: Sequence[Task], ids: set[str], index: Relations, without: Snapshot, load: dict[str, int]
 ) -> Moved:
-    data = local_data(service, index.snapshot)
+    data = local_data(service, index.snapshot, {task.node_id for task in tasks})
     volumes, binds = (tuple(m.source or m.target for m in data if m.type == kind) for kind in ("volume", "bind"))
     ports = tuple(f"{p.published}/{p.protocol}" for p in service.ports if p.mode == "host" and p.published)
     if not moves_away(service):

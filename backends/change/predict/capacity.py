@@ -7,7 +7,7 @@ from dataclasses import replace
 from operator import attrgetter
 
 from backends.change.predict.effects import Action, PredictedEffect
-from backends.model import Kind, Mode, Service, Snapshot, Task
+from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.state.placement import generic_of, matches, placement, reserved, room
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -31,6 +31,11 @@ def needs_room(service: Service) -> bool:
     wants = service.resources
     host_port = any(port.mode == "host" and port.published for port in service.ports)
     return bool(wants.reserve_cpu or wants.reserve_memory or wants.reserve_generic or host_port)
+
+
+def is_too_small(node: Node, resources: Resources) -> bool:
+    """Whether a reservation exceeds even the empty node."""
+    return any(amount(resources) > size(node) for amount, size in _RESOURCES)
 
 
 def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Service, int, set[str]]]:
@@ -125,14 +130,15 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """The successors that may stay pending because the new tasks of another service in the same plan come first.
+    """The successors that may stay pending because other new tasks of the same plan come first.
     ``services``, by name, and the snapshot's nodes are as the plan leaves them."""
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
         starts = effect.action in (Action.START, Action.REPLACE, Action.MOVE) and effect.certain
-        if effect.kind == "task" and starts and effect.owner in services and needs_room(services[effect.owner]):
+        owner = services.get(effect.owner) if effect.kind == "task" and starts else None
+        if owner is not None and (needs_room(owner) or owner.max_per_node):
             new.setdefault(effect.owner, []).append(effect)
-    if len(new) < 2:
+    if not new:
         return
     ending = (e for e in effects if e.kind == "task" and e.action in (Action.STOP, *_REPLACED) and e.certain)
     after = _without({effect.id for effect in ending if not _starts_first(effect)}, snapshot)
@@ -145,10 +151,16 @@ def contended(
     ]
     for name, own in new.items():
         service, rivals = services[name], [other for other in new if other != name and nodes[other] & nodes[name]]
+        more = None if service.mode.is_global or name in warned else room(service, after).more
+        if more is not None and more < counts[name]:
+            moved = [effect for effect in own if effect.action is Action.MOVE]
+            yield from may_stay_pending(
+                moved[more - counts[name] :], f"there is room for {more} of {counts[name]} tasks"
+            )
         for (amount, _), left in zip(_RESOURCES, free, strict=True):
             demand = {other: amount(services[other].resources) * counts[other] for other in rivals}
             spare = _spare([left[id] for id in nodes[name]], amount(service.resources), counts[name], service)
-            if name not in warned and spare < sum(demand.values()):
+            if rivals and name not in warned and spare < sum(demand.values()):
                 names = listing([other for other in rivals if demand[other]], 3)
                 yield from may_stay_pending(own, f"new tasks of {names} may take the room")
                 break

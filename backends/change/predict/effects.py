@@ -122,6 +122,11 @@ class PredictedEffect:
             return Danger.STOPS if "EncryptionConfig.AutoLockManagers" in self.fields else Danger.NONE
         return Danger.LOSES if self.action in _LOSING else Danger.NONE if self.action in _ADDING else Danger.STOPS
 
+    @property
+    def starts_task(self) -> bool:
+        """Whether a task of ``owner`` may start."""
+        return self.kind == "task" and self.action in (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
+
     def as_missing(self) -> PredictedEffect:
         """This removal, for an object that does not exist."""
         return replace(self, missing=True, certain=False, note="it does not exist")

@@ -5,29 +5,50 @@ The scheduler does not look at volumes: on a node that lacks one, the engine cre
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Collection
 from dataclasses import replace
 
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
-from backends.change.predict.tasks import eligible_nodes, local_data
-from backends.change.spec import as_object, nested
+from backends.change.predict.tasks import data_of_pending, eligible_nodes, local_data, volumes_in_use
+from backends.change.spec import nested
 from backends.change.steps import filters, query
-from backends.model import Mode, MountSpec, Service, Snapshot, Volume
+from backends.model import Mode, MountSpec, Service, Snapshot
+from backends.state.placement import placement
 from backends.state.wording import listing
 
 
-async def missed_data(
+async def with_missed_data(
+    service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
+) -> list[PredictedEffect]:
+    """Adds the data that the starting tasks of a service may miss. What the nodes tell replaces what was assumed."""
+    if not service.mounts:
+        return effects
+    effects = [*effects, *data_of_pending(service, snapshot)]
+    if not snapshot.is_manager:
+        return effects
+    old = snapshot.services.get(service.id)
+    in_use = volumes_in_use(old, effects, snapshot) if old is not None else ()
+    missed = await _missed_data(service, in_use, snapshot, inspector)
+    starts = any(effect.starts_task and effect.certain and effect.owner == service.name for effect in effects)
+    if missed and not starts and not placement(service, snapshot).fitting:
+        missed = [replace(effect, certain=False) for effect in missed]
+    known = {(effect.action, effect.kind, effect.name, service.name) for effect in missed}
+    return [*(e for e in effects if (e.action, e.kind, e.name, e.owner.partition(".")[0]) not in known), *missed]
+
+
+async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
     """The data that new tasks of a service may start without. ``in_use`` are the volumes that it runs with now. Other
     nodes are queried only if a volume is in question."""
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
-    if len(snapshot.nodes) < 2 or not eligible or not _named(service, in_use, snapshot):
+    # The volumes that are listed so far say nothing about other nodes.
+    if len(snapshot.nodes) < 2 or not eligible or not _named(service, in_use, replace(snapshot, volumes={})):
         return []
-    volumes, unreadable = await _volumes(inspector)
-    snapshot = replace(snapshot, volumes={**snapshot.volumes, **{volume.id: volume for volume in volumes}})
+    unreadable = await inspector.read_volumes(snapshot.nodes)
+    snapshot = replace(snapshot, volumes=inspector.snapshot.volumes)
+    volumes = snapshot.volumes.values()
     # An update warns anyway where its tasks can change nodes.
     in_doubt = service.id not in snapshot.services and unreadable and len(eligible | unreadable) > 1
     effects: list[PredictedEffect] = []
@@ -49,23 +70,6 @@ async def missed_data(
             note = f"{listing(sorted(map(snapshot.node_name, unreadable)))} cannot be read"
             effects.append(replace(effect, action=Action.CREATE, certain=False, note=note))
     return effects
-
-
-async def _volumes(inspector: Inspector) -> tuple[list[Volume], set[str]]:
-    """The volumes of all nodes, and the nodes that cannot be read."""
-    node_ids = inspector.snapshot.nodes
-    by_node = dict(zip(node_ids, await asyncio.gather(*map(inspector.volumes, node_ids)), strict=True))
-    volumes = [
-        Volume(
-            name=name,
-            node_id=node_id,
-            driver=str(volume.get("Driver") or "local"),
-            options=as_object(volume.get("Options")),
-        )
-        for node_id, listed in by_node.items()
-        for name, volume in (listed or {}).items()
-    ]
-    return volumes, {node_id for node_id, listed in by_node.items() if listed is None}
 
 
 async def _task_nodes(name: str, snapshot: Snapshot, inspector: Inspector) -> tuple[set[str], set[str]]:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import replace
 from typing import Any
 
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import Lookup, image_segments
 from backends.errors import ApiError, BackendError, NotFound, Unreachable
-from backends.model import Snapshot
+from backends.model import Snapshot, Volume
 
 EngineOf = Callable[[str], Awaitable[Lookup]]
 """Connects to the engine of a node, by ID. Raises ``BackendError``."""
@@ -33,12 +34,25 @@ class Inspector:
         self._responses: dict[tuple[str, str], Any] = {}
         self._unreadable: set[str] = set()
         """Nodes whose volumes could not be listed; a plan waits for each only once."""
+        self._timed_out: set[str] = set()
 
-    async def read_other_tasks(self) -> bool:
-        """Adds the tasks of other services to the snapshot, and tells whether that changed it."""
-        before = self.snapshot
-        self.snapshot = await self._other_tasks(before) if self._other_tasks is not None else before
-        return self.snapshot is not before
+    async def read_other_tasks(self) -> None:
+        """Adds the tasks of other services to the snapshot."""
+        if self._other_tasks is not None:
+            self.snapshot = await self._other_tasks(self.snapshot)
+
+    async def read_volumes(self, node_ids: Collection[str]) -> set[str]:
+        """Puts the current volumes of these nodes into the snapshot. Returns the nodes that cannot be read."""
+        listings = dict(zip(node_ids, await asyncio.gather(*map(self.volumes, node_ids)), strict=True))
+        volumes = [volume for volume in self.snapshot.volumes.values() if listings.get(volume.node_id) is None]
+        volumes += [
+            Volume(name=name, node_id=id, driver=str(v.get("Driver") or "local"), options=as_object(v.get("Options")))
+            for id, listed in listings.items()
+            for name, v in (listed or {}).items()
+        ]
+        if listings:
+            self.snapshot = replace(self.snapshot, volumes={volume.id: volume for volume in volumes})
+        return {id for id, listed in listings.items() if listed is None}
 
     async def read(self, path: str, node_id: str = "") -> Any:
         """The response to a GET, ``None`` for a missing object. Raises ``BackendError``."""
@@ -52,12 +66,13 @@ class Inspector:
 
     async def _remote(self, node_id: str, path: str) -> Any:
         node = self.snapshot.nodes.get(node_id)
-        if self._engine_of is None or node is None or node.state == "down":
+        if self._engine_of is None or node is None or node.state == "down" or node_id in self._timed_out:
             raise Unreachable("The node is not connected.")
         try:
             async with asyncio.timeout(NODE_TIMEOUT):
                 return await (await self._engine_of(node_id)).call("GET", path)
         except TimeoutError:
+            self._timed_out.add(node_id)
             raise Unreachable("The node did not respond in time.") from None
 
     async def objects(self, path: str, node_id: str = "") -> list[Spec]:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from math import ceil
 
 from backends.change.predict import tasks
-from backends.change.predict.capacity import competitors, may_stay_pending, needs_room
+from backends.change.predict.capacity import competitors, is_too_small, may_stay_pending, needs_room
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.model import Node, Resources, Service, Snapshot, Task
 from backends.state.placement import matches
@@ -112,8 +112,7 @@ def unsettled(
     room, and take it."""
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
-        claim = _Claim(service, service.resources)
-        nodes = (node for node in crowded if matches(service, node) and not _is_too_large(claim, node))
+        nodes = (node for node in crowded if matches(service, node) and not is_too_small(node, service.resources))
         if names := [node.name for node in nodes if effect.node == node.name or not service.mode.is_global]:
             reason = effect.note or f"too much is reserved on {listing(names, 3)}"
             effect = replace(effect, action=Action.REPLACE, note="") if effect.action is Action.EVICT else effect
@@ -135,7 +134,7 @@ def _enforced(
     after = [*(claim for claim in before if claim.task is not None and claim.task.id not in ended), *new]
     excess = _excess(after, node) + (_excess(before, node) if several_writes else [])
     excess = [claim for claim in excess if claim.task is None or claim.task.id not in ended]
-    victims = [claim for claim in excess if claim.runs or (claim.may_run and not _is_too_large(claim, node))]
+    victims = [claim for claim in excess if claim.runs or (claim.may_run and not is_too_small(node, claim.resources))]
     if written or any(claim.task is None for claim in excess):
         unscheduled = listing(sorted({claim.service.name for claim in (*before, *new) if _overbooks(claim)}), 3)
         for name in dict.fromkeys(claim.service.name for claim in victims):
@@ -181,7 +180,7 @@ def _new_claims(
         for node in eligible:
             if service.mode.is_global:
                 claims[node.id] += [claim] * (node.name in named)
-            elif not _is_too_large(claim, node):
+            elif not is_too_small(node, claim.resources):
                 claims[node.id] += [claim] * min(ceil(count / len(eligible)), _MOST_NEW_CLAIMS)
     return claims
 
@@ -190,14 +189,10 @@ def _reserved(claim: _Claim) -> tuple[int, int]:
     return claim.resources.reserve_cpu, claim.resources.reserve_memory
 
 
-def _is_too_large(claim: _Claim, node: Node) -> bool:
-    return any(wanted > size for wanted, size in zip(_reserved(claim), (node.nano_cpus, node.memory), strict=True))
-
-
 def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
     """The tasks that may be rejected for their reservations. One that is larger than the node displaces no other."""
-    excess = [claim for claim in claims if _is_too_large(claim, node)]
-    rest = [claim for claim in claims if not _is_too_large(claim, node)]
+    excess = [claim for claim in claims if is_too_small(node, claim.resources)]
+    rest = [claim for claim in claims if not is_too_small(node, claim.resources)]
     for resource, size in enumerate((node.nano_cpus, node.memory)):
         users = [claim for claim in rest if _reserved(claim)[resource]]
         if any(map(_overbooks, users)) and sum(_reserved(claim)[resource] for claim in users) > size:

@@ -81,6 +81,8 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             yield f"{effect.name} runs on outside the swarm's control. docker service update --force restarts tasks."
         elif effect.missing:
             yield f"There is no {effect.kind} {effect.name}; --force ignores that."
+        elif (effect.action, effect.kind) == (Action.STOP, "service") and effect.note:
+            yield f"The service {effect.name} stops: {effect.note}."
         elif effect.action is Action.UNMOUNT:
             yield f"{effect.owner} no longer mounts {effect.name}: it runs without the data that was in {effect.path}."
         elif effect.action is Action.STALL:

@@ -7,11 +7,11 @@ The rules are swarmkit's: ``manager/orchestrator`` (``task.go``, ``replicated``,
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType
 
-from backends.change.predict.capacity import with_capacity
+from backends.change.predict.capacity import is_too_small, with_capacity
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.spec import Spec, as_object
 from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
@@ -79,10 +79,29 @@ class _Slot:
         return self.active or (None if will_restart(self.service, completed=newest.state == "complete") else newest)
 
 
-def volumes_in_use(service: Service, snapshot: Snapshot) -> set[str]:
-    """The sources of a service's mounts, if one of its tasks has a node."""
-    placed = any(task.node_id and _is_active(task) for task in relations(snapshot).tasks_of(service.id))
+def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
+    """The sources of a service's mounts, if a task that has a node stays or is replaced."""
+    placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
     return {mount.source for mount in service.mounts if placed}
+
+
+def _stopped_ids(effects: Sequence[PredictedEffect]) -> set[str]:
+    return {effect.id for effect in effects if effect.action in (Action.STOP, Action.REMOVE) and effect.certain}
+
+
+def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -> list[Task]:
+    return [task for task in relations(snapshot).tasks_of(service.id) if _is_active(task) and task.id not in stopped]
+
+
+def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The services that lose their last task, other than by their removal or a scale to 0."""
+    stopped = _stopped_ids(effects)
+    names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
+    names -= {effect.owner for effect in effects if effect.starts_task}
+    for service in snapshot.services.values():
+        in_question = service.name in names and service.id not in stopped and not service.is_job
+        if in_question and not _remaining(service, stopped, snapshot):
+            yield PredictedEffect(Action.STOP, "service", service.name, service.id, note="no task is left")
 
 
 def _is_active(task: Task) -> bool:
@@ -154,36 +173,53 @@ def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
     """A slot gets a new task of ``service``; ``moves`` is true where the old task's node is out of the question."""
-    action, elsewhere = Action.REPLACE, False
-    data = local_data(service, snapshot) if not service.mode.is_global and task.node_id else ()
+    data = local_data(service, snapshot, (task.node_id,)) if not service.mode.is_global and task.node_id else ()
+    fitting: set[str] = set()
     if moves or data:
         without = replace(snapshot, tasks={id: t for id, t in snapshot.tasks.items() if id != task.id})
-        elsewhere = any(node.id != task.node_id for node in placement(service, without).fitting)
-    if moves:
-        action = Action.MOVE if elsewhere else Action.EVICT
+        fitting = {node.id for node in placement(service, without).fitting} - {task.node_id}
+    action = Action.REPLACE if not moves else Action.MOVE if fitting else Action.EVICT
     effect = _effect(action, task, service, snapshot, delayed=_history_limit(service, snapshot) not in (0, 1))
     yield effect
-    yield from _abandoned(data if elsewhere else (), effect.name, effect.node, certain=moves)
+    if data:
+        # A full node may get room from another service.
+        eligible = {node.id for node in eligible_nodes(service, snapshot)}
+        if fitting or eligible - {task.node_id, *(own.node_id for own in _remaining(service, (), snapshot))}:
+            leaves = (
+                moves or task.node_id not in eligible or is_too_small(snapshot.nodes[task.node_id], service.resources)
+            )
+            yield from _abandoned(data, effect.name, effect.node, certain=leaves and bool(fitting))
     yield from _reaped(slot, snapshot)
 
 
-def local_data(service: Service, snapshot: Snapshot) -> tuple[MountSpec, ...]:
-    """The mounts whose data stays on the node when a task moves."""
+def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """The data that pending replicas may start without: it is where their slot ran last."""
+    for slot in _slots(service, snapshot) if service.mounts and not service.is_job else ():
+        last = next((task for task in reversed(slot.tasks) if task.container_id), None)
+        if last is None or slot.active is None or slot.active.node_id:
+            continue
+        if any(node.id != last.node_id for node in eligible_nodes(service, snapshot)):
+            data, node = local_data(service, snapshot, (last.node_id,)), snapshot.node_name(last.node_id)
+            yield from _abandoned(data, f"{service.name}.{last.slot}", node, certain=False)
+
+
+def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] = ()) -> tuple[MountSpec, ...]:
+    """The mounts whose data stays behind when a task leaves one of these nodes, or any node."""
     return tuple(
         mount
         for mount in service.mounts
         if (mount.type == "bind" and not mount.read_only)
-        or (mount.type == "volume" and mount.driver in ("", "local") and not _follows(mount.source, snapshot))
+        or (mount.type == "volume" and _is_local(mount, node_ids, snapshot))
     )
 
 
-def _follows(name: str, snapshot: Snapshot) -> bool:
-    """Tells whether a volume is known to be off the node's disk: another driver, or a network share."""
-    return any(
-        volume.driver not in ("", "local") or volume.options.get("type", "") in _SHARES
-        for volume in snapshot.volumes.values()
-        if volume.name == name
-    )
+def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -> bool:
+    """Whether a volume is on its node's disk. The mount's settings apply only where no volume is known."""
+    known = {
+        v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source
+    }
+    settings = (known.get(id, (mount.driver, mount.filesystem)) for id in node_ids or known or ("",))
+    return any(driver in ("", "local") and filesystem not in _SHARES for driver, filesystem in settings)
 
 
 def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: bool) -> Iterator[PredictedEffect]:
@@ -300,15 +336,13 @@ def _global(
         slot = by_node.get(node.id)
         task = holder(slot) if slot is not None else None
         if node not in matching:
-            if task is not None and _is_active(task):
-                yield _effect(Action.STOP, task, service, snapshot, delayed=True)
+            for active in filter(_is_active, slot.tasks if slot is not None else ()):
+                yield _effect(Action.STOP, active, service, snapshot, delayed=True)
         elif node.takes_tasks and slot is not None and task is not None:
             yield from rolled(slot, task)
         elif node.takes_tasks:
             yield from _started(service, node=node.name)
             yield from _reaped(slot, snapshot) if slot is not None else ()
-    if not matching and any(slot.active for slot in slots):
-        yield PredictedEffect(Action.STOP, "service", service.name, service.id)
 
 
 def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:

@@ -11,7 +11,7 @@ from backends.change.names import find, find_image, find_network, find_node, fin
 from backends.change.predict import containers, other_tasks, swarm, tasks, volumes
 from backends.change.predict.capacity import contended, with_capacity
 from backends.change.predict.effects import Action, PredictedEffect, changed_fields
-from backends.change.predict.existing_data import missed_data
+from backends.change.predict.existing_data import with_missed_data
 from backends.change.predict.in_use import unless_in_use
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import subject
@@ -36,15 +36,16 @@ _ACTS = {
     "volumes": ("create", "remove"),
     "build": ("prune",),
 }
-_NEW_TASK = (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Returns the same steps, each write with its effects. Only reads. Raises ``BackendError``."""
-    predictor = _Predictor(compiled, inspector)
+    predictor, known = _Predictor(compiled, inspector), inspector.snapshot
     direct = await predictor.of_steps()
     if predictor.reaches_tasks(direct):
-        if await inspector.read_other_tasks():
+        await inspector.read_other_tasks()
+        await inspector.read_volumes(predictor.nodes_with_volumes(direct))
+        if inspector.snapshot is not known:
             predictor = _Predictor(compiled, inspector)
             direct = await predictor.of_steps()
         direct = await predictor.with_other_tasks(direct)
@@ -81,6 +82,16 @@ class _Predictor:
         """Whether these effects can have further ones on other tasks."""
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
+    def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
+        """IDs of the nodes that a replica with a named volume may leave."""
+        owners = {
+            name
+            for name, service in self._services.items()
+            if not service.mode.is_global and any(mount.type == "volume" and mount.source for mount in service.mounts)
+        }
+        ids = {e.id for effects in steps for e in effects if e.starts_task and e.owner in owners}
+        return {task.node_id for id in ids if (task := self._snapshot.tasks.get(id)) is not None and task.node_id}
+
     async def _effects(self, step: ApiCall) -> list[PredictedEffect]:
         path = step.parsed
         collection, name, act, params = path.collection, path.name, path.action, path.params
@@ -106,10 +117,13 @@ class _Predictor:
                 effects = [
                     PredictedEffect(Action.UNKNOWN, collection, note=f"{step.method} {step.path} is not predicted")
                 ]
-        for service in self._starting(effects):
-            effects += await volumes.of_new_tasks(service, self._inspector)
-            if collection == "services":
-                effects = await self._with_existing_data(service, effects)
+        return await self._with_volumes(effects, self._starting(effects))
+
+    async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
+        """Adds the volumes that the new tasks of these services get, and the data that they miss."""
+        for service in starting:
+            effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
+            effects = await with_missed_data(service, effects, self._snapshot, self._inspector)
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
@@ -120,24 +134,16 @@ class _Predictor:
         further = other_tasks.affected(direct, self._written_nodes, services, snapshot, several_writes=len(writes) > 1)
         further += contended(direct, services, snapshot)
         known = self._starting(direct)
-        for service in self._starting(further):
-            further += await volumes.of_new_tasks(service, self._inspector) if service not in known else ()
+        further = await self._with_volumes(further, [each for each in self._starting(further) if each not in known])
+        further += tasks.stopped_services(direct, snapshot)
         crowded = [snapshot.nodes[id] for id in sorted({e.id for e in further if e.action is Action.OVERCOMMIT})]
         steps = [[each for e in effects for each in other_tasks.unsettled(e, crowded, services)] for effects in steps]
         steps[writes[-1]] += further
         return steps
 
     def _starting(self, effects: list[PredictedEffect]) -> list[Service]:
-        owners = dict.fromkeys(e.owner for e in effects if e.kind == "task" and e.action in _NEW_TASK)
+        owners = dict.fromkeys(e.owner for e in effects if e.starts_task)
         return [self._services[owner] for owner in owners if owner in self._services]
-
-    async def _with_existing_data(self, service: Service, effects: list[PredictedEffect]) -> list[PredictedEffect]:
-        """Adds what the nodes tell about the volumes that a service begins to use, in place of what was assumed."""
-        old = self._snapshot.services.get(service.id)
-        in_use = tasks.volumes_in_use(old, self._snapshot) if old is not None else ()
-        missed = await missed_data(service, in_use, self._snapshot, self._inspector)
-        known = {(effect.action, effect.kind, effect.name) for effect in missed}
-        return [*(effect for effect in effects if (effect.action, effect.kind, effect.name) not in known), *missed]
 
     async def _service(self, act: str, name: str, params: Mapping[str, str], body: Spec) -> list[PredictedEffect]:
         snapshot = self._snapshot

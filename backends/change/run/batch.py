@@ -9,6 +9,9 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.data.verbs import DataCreate
 from backends.change.node.drain import Drain
 from backends.change.plan import Plan
+from backends.change.predict.effects import Action
+from backends.change.predict.summary import warnings
+from backends.change.predict.writes import predicted
 from backends.change.request import Request, Several
 from backends.change.run.bound import Bound
 from backends.change.run.changer import Changer, Prepared, Taken, Tell
@@ -115,7 +118,32 @@ async def prepare_all(
             about = "" if names in found[0].sentence else f"{names}: "
             return (replace(found[0], sentence=f"{about}{found[0].sentence}"), *found[1:])
         parts.append((at, found))
-    return Batch(tuple(parts), whole_of([found for _, found in parts]))
+    planned = [prepared for _, prepared in parts]
+    whole = whole_of(planned)
+    return Batch(tuple(parts), whole if in_order else await _with_joint_effects(whole, planned, changer))
+
+
+async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
+    """Adds what no part causes alone: new tasks that compete for room, and services that lose all their tasks."""
+    compiled = whole.compiled
+    writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
+    if sum(any(effect.kind == "task" for effect in step.effects) for step in writes) < 2:
+        return whole
+    # Each part has listed the tasks that it affects.
+    affected = {e.id: part.known.tasks[e.id] for part in parts for e in part.plan.effects if e.id in part.known.tasks}
+    known = replace(whole.known, tasks={**whole.known.tasks, **affected})
+    joint = await predicted(replace(compiled, steps=writes), changer.inspector(known))
+    shown = {(effect.action, effect.kind, effect.owner or effect.name) for effect in compiled.effects}
+    added = [
+        effect
+        for effect in joint.effects
+        if effect.action in (Action.EVICT, Action.OVERCOMMIT)
+        or (effect.action, effect.kind) == (Action.STOP, "service")
+        if (effect.action, effect.kind, effect.owner or effect.name) not in shown
+    ]
+    steps = (replace(step, effects=(*step.effects, *added)) if step is writes[-1] else step for step in compiled.steps)
+    know = (*warnings(added), *whole.plan.know)
+    return replace(whole, plan=replace(whole.plan, compiled=replace(compiled, steps=tuple(steps)), know=know))
 
 
 def whole_of(parts: Sequence[Prepared]) -> Prepared:

@@ -21,10 +21,9 @@ from backends.change.line import redacted_line
 from backends.change.names import find_container, find_node, unasked
 from backends.change.network.users import seen_from
 from backends.change.node.watch import NodeWatch
-from backends.change.plan import Plan, Verdict, plan, preview
+from backends.change.plan import Plan, Verdict, plan, plan_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.other_tasks import affected_services
-from backends.change.predict.writes import predicted
 from backends.change.request import Request
 from backends.change.run.bound import Bound, BoundEngine, bind, gone, keys_of, meanwhile, named
 from backends.change.run.journal import Ending, Journal, JournalEntry, begun, whereabouts
@@ -284,9 +283,11 @@ class Changer:
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
         """The plan of both changes put together after a conflict (``Outcome.retry``)."""
         known = await self.survey(compiled.request)
-        inspector = Inspector(known, self.engine, self.cluster.engine_at, self._with_other_tasks)
-        compiled = await predicted(compiled, inspector)
-        return self._prepared(preview(compiled.request, known, compiled), known)
+        return self._prepared(await plan_of(compiled, self.inspector(known)), known)
+
+    def inspector(self, known: Snapshot) -> Inspector:
+        """The reads of one prediction."""
+        return Inspector(known, self.engine, self.cluster.engine_at, self._with_other_tasks)
 
     def _prepared(self, found: Plan, known: Snapshot) -> Prepared:
         compiled = found.compiled
