@@ -127,6 +127,12 @@ _LINE_START = re.compile(r"[ \t]*+(?P<item>- ++)?")
 #: Directives of configuration files that a password follows after a space.
 _DIRECTIVES = ("requirepass", "masterauth", "auth_pass", "rootpw", "bindpw")
 _COLON = re.compile(r":[ \t]++")
+_LINE_BREAKS = re.compile(r"(?:[ \r]*+\n)++")
+#: A YAML value below its key: a block scalar, or lines that are no mapping.
+_BELOW_KEY = re.compile(
+    r":[ \t]*+(?:[!&]\S{1,64}+ *+)?(?P<block>[|>][\d+-]{0,2}+[ \t]*+)?(?:#[^\n]{0,256}+)?(?:[ \r]*+\n)++(?P<indent> ++)"
+    r"(?(block)|(?!(?:- )?[\w.-]++:\s))"
+)
 #: HTTP headers, which need no space after the colon.
 _HEADER = re.compile(r"(?:x-[\w-]++|private-token|api-?key):(?![\s/])|[\w-]*authorization:(?=[a-z]++ )", re.IGNORECASE)
 #: Between an option and its value, in a command line or in a JSON list.
@@ -134,7 +140,7 @@ _SPACE = re.compile(r"""(?:\\*+["'],\s*+|["']?(?:\s|\\\n)++)(?!--)""")
 _SCHEME = re.compile(r"(?:Bearer|Basic|Token|ApiKey|Splunk|Negotiate|NTLM) ++", re.IGNORECASE)
 #: A quoted value; one that is never closed takes the rest of the text.
 _QUOTED = re.compile(
-    r"""(?P<quote>\\++["']|'"'"'|'\\'')(?P<escaped>.*?)(?:(?P=quote)|\Z)"""
+    r"""(?P<quote>"{3}|'{3}|\\++["']|'"'"'|'\\'')(?P<escaped>.*?)(?:(?P=quote)|\Z)"""
     r"""|"(?P<double>(?:[^"\\]|\\.?)*+)"?|'(?P<single>(?:'"'"'|'\\''|[^'])*+)'?|\[(?P<list>[^\]]*+)\]?""",
     re.DOTALL,
 )
@@ -402,6 +408,9 @@ def _named_value(name: re.Match[str], begins_argument: bool) -> tuple[int, int] 
         return element.span(element.lastgroup or 0)
     is_key = (line and line[0]) or (text.endswith(("{", "{ ", ", "), 0, start) and text.startswith((": '", ': "'), end))
     is_field = _FIELD_NAME.search(word) or (is_key and word in _YAML_KEYS)
+    below = _BELOW_KEY.match(text, end) if is_field or word in _YAML_KEYS else None
+    if below and len(below["indent"]) > (len(line[0]) if line else 0):
+        return _indented_lines(text, below.end(), below["indent"])
     if separator := (is_field and _COLON.match(text, end)) or _HEADER.match(text, start):
         if before in ("'", '"'):
             return separator.end(), _value_at(text, start - 1)[1]
@@ -420,6 +429,15 @@ def _named_value(name: re.Match[str], begins_argument: bool) -> tuple[int, int] 
 def _rest_of_line(text: str, start: int) -> tuple[int, int]:
     end = text.find("\n", start)
     return start, len(text) if end < 0 else end
+
+
+def _indented_lines(text: str, start: int, indent: str) -> tuple[int, int]:
+    if text.startswith(HIDDEN, start):
+        return start, start + len(HIDDEN)
+    end = _rest_of_line(text, start)[1]
+    while (breaks := _LINE_BREAKS.match(text, end)) and text.startswith(indent, breaks.end()):
+        end = _rest_of_line(text, breaks.end())[1]
+    return start, end
 
 
 def _assigned_value(text: str, name: int, start: int, begins_argument: bool) -> tuple[int, int]:

@@ -37,6 +37,10 @@ PLACES = [
     ('"{{\\"token\\":\\"{}\\"}}"', " /@,;&=:"),
     ("{{'api_key': '{}'}}", " /@,;&=:"),
     ("db:\n  password: {}\n  user: u", " /@,;&=:"),
+    ("password: >-\n  {}", " /@,;&=:"),
+    ("db:\n  token: | # two lines\r\n    a: b\r\n\r\n    {}\r\n  user: u", " /@,;&=:"),
+    ("db:\n  password:\n    {}\n  user: u", "/@,;&="),
+    ('password = """\n{}\n"""', " /@,;&=:"),
     ("log option splunk-token: {}", "/@+="),
     ("curl -H 'Authorization: Basic {}' localhost", "/+="),
     ("curl -H 'X-Any: Bearer {}' localhost", "/+=.-"),
@@ -239,6 +243,11 @@ def test_a_redacted_draft_is_not_sent_with_its_stars(text: str) -> None:
     assert not lacks_secret(text, None)
 
 
+def test_a_yaml_block_is_hidden_up_to_the_next_key() -> None:
+    text = "db:\n  password: |\n    {}\n  secret:\n    name: db\n  token:\n  user: u"
+    assert redacted_text(text.format("a\n    b")) == text.format("***")
+
+
 def test_the_log_file_has_no_secrets(tmp_path: Path) -> None:
     handler = LogFile(str(tmp_path / "log"))
     error = ValueError("cannot reach http://bob:LEAK@proxy")
@@ -276,6 +285,9 @@ def test_long_input_takes_linear_time() -> None:
         "sqlplus -a ",
         "htpasswd -b",
         "key\t",
+        "key: |\n ",
+        "key:#",
+        "user a on ",
     ]
     rng = random.Random(0)
     for piece in (*pieces, *("".join(rng.choices(pieces, k=3)) for _ in range(10))):
