@@ -283,7 +283,7 @@ def _inside(part: Path, name: str) -> Path | None:
 def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:
     with contextlib.suppress(OverflowError, ValueError):
         os.utime(path, (member.mtime, member.mtime))
-    path.chmod(member.mode & 0o777)
+    path.chmod(member.mode & 0o1777)  # setuid and setgid would lend our identity to a foreign program
 
 
 def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from backends import folders
 from backends.api import Json
+from backends.change.container.run_requests import ContainerRun
 from backends.change.diagnostic import said
 from backends.change.plan import Plan, Verdict
 from backends.change.run.batch import Batch
@@ -104,6 +105,8 @@ async def confirm_and_send(batch: Batch, given: Arguments, production: bool) -> 
         _show_end(end, given)
     elif verb_of(plan.request).prints is None:
         _show_end(replace(end, ending=Ending.DONE, sentence=plan.sentence.rstrip(".")), given)
+    if end.good and isinstance(plan.request, ContainerRun):
+        progress("It runs in the background; its exit code is not checked.")
     _show_secrets(end.outcome)
     return _CODES.get(end.ending, FAILED)
 

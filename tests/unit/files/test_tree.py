@@ -42,7 +42,8 @@ def test_a_folder_goes_there_and_back(tmp_path: Path) -> None:
     (source / "sub" / "a b\nc").write_text("text")
     (source / "link").symlink_to("/etc/passwd")
     (source / "run").write_text("#!/bin/sh\n")
-    (source / "run").chmod(0o750)
+    (source / "run").chmod(0o6750)
+    (source / "sub").chmod(0o1777)
     # WHEN it is packed and unpacked
     body, packed, unpacked = io.BytesIO(), Progress(), Progress()
     items = scan(str(source), packed)
@@ -51,11 +52,12 @@ def test_a_folder_goes_there_and_back(tmp_path: Path) -> None:
     pack(body, ((item.header, item) for item in items), packed)
     body.seek(0)
     unpack(body, tmp_path / "copy", unpacked)
-    # THEN the copy is the same, and all bytes of files were counted
+    # THEN the copy is the same but for setuid and setgid, and all bytes of files were counted
     copy = tmp_path / "copy"
     assert (copy / "sub" / "a b\nc").read_text() == "text"
     assert os.readlink(copy / "link") == "/etc/passwd"
     assert (copy / "run").stat().st_mode & 0o7777 == 0o750
+    assert (copy / "sub").stat().st_mode & 0o7777 == 0o1777
     assert packed.done == unpacked.done == 14
     assert sorted(path.name for path in tmp_path.iterdir()) == ["copy", "site"]
 
