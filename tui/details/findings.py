@@ -188,7 +188,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
         "kind": lambda r, m: r.finding.kind.value,
         "name": lambda r, m: r.finding.name,
     },
-    haystack=lambda r, m: f"{r.finding.word} {r.finding.kind.value} {r.finding.name} {r.finding.sentence}",
+    haystack=lambda r, m: f"{r.finding.word}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.sentence}",
     fault=lambda r, m: r.finding.severity in ("err", "warn"),
     detail=_detail,
     empty=("All is well.", "Nothing needs attention."),

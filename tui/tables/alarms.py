@@ -162,7 +162,7 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
             "rule": lambda a, m: a.rule,
             "name": lambda a, m: a.name,
         },
-        haystack=lambda a, m: f"{a.name} {a.rule} {a.why} {a.error}",
+        haystack=lambda a, m: f"{a.name}\n{a.rule}\n{a.why}\n{a.error}",
         fault=lambda a, m: a.over is None,
         style=lambda a, m: "muted" if a.over is not None else "",
         detail=lambda a, m, cells: _detail(a, alarms(), m, cells),

@@ -181,7 +181,7 @@ def capture_table(
             "arrived": lambda p, m: p.arrived,
             "protocol": lambda p, m: p.head.protocol,
         },
-        haystack=lambda p, m: f"{p.source} {p.target} {p.what} {p.text} {p.head.source_port} {p.head.target_port}",
+        haystack=lambda p, m: f"{p.source}\n{p.target}\n{p.what}\n{p.text}\n{p.head.source_port}\n{p.head.target_port}",
         fault=lambda p, m: p.arrived in ("lost", "missed") or p.what in ("reset", "refused", "too big", "missed"),
         detail=detail,
         footer=lambda m, _, cells: _footer(capture(), m, cells),

@@ -214,8 +214,8 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
         "id": lambda r, m: r.container.id,
     },
     haystack=lambda r, m: (
-        f"{r.name} {r.container.name} {m.snapshot.node_name(r.container.node_id)} {_word(r, m)} "
-        f"{r.container.status} {r.container.image} {_addresses(r, m)} {r.container.id[:12]}"
+        f"{r.name}\n{r.container.name}\n{m.snapshot.node_name(r.container.node_id)}\n{_word(r, m)}\n"
+        f"{r.container.status}\n{r.container.image}\n{_addresses(r, m)}\n{r.container.id[:12]}"
     ),
     fault=_fault,
     record=_record,

@@ -208,7 +208,7 @@ def doctor_table(found: Callable[[], Examined | None]) -> TableSpec[DoctorRow]:
         ),
         order=("cause",),
         under=under,
-        haystack=lambda r, m: f"{r.word} {r.text}",
+        haystack=lambda r, m: f"{r.word}\n{r.text}",
         fault=lambda r, m: r.fault is not None,
         detail=detail,
         empty=("Nothing was examined.", "r examines the networks of all nodes."),

@@ -289,7 +289,7 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
             "id": lambda r, m: r.event.id,
         },
         haystack=lambda r, m: (
-            f"{r.event.type} {r.event.name} {r.event.action} {r.event.text} {event_node(r.event, m.snapshot)} "
+            f"{r.event.type}\n{r.event.name}\n{r.event.action}\n{r.event.text}\n{event_node(r.event, m.snapshot)}\n"
             f"{r.event.id[:12]}"
         ),
         fault=lambda r, m: r.event.severity in ("err", "warn") or r.is_mark,

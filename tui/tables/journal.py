@@ -140,7 +140,7 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
         ),
         order=("time",),
         filters={"outcome": lambda e, m: e.outcome, "context": lambda e, m: e.context, "name": lambda e, m: e.what},
-        haystack=lambda e, m: f"{e.line} {e.context} {e.outcome} {e.detail} {e.what}",
+        haystack=lambda e, m: f"{e.line}\n{e.context}\n{e.outcome}\n{e.detail}\n{e.what}",
         fault=lambda e, m: e.outcome in ("failing", "refused", "conflict", "unknown", "sent"),
         style=lambda e, m: "faint" if e.outcome in ("cancelled", "dry run") else "",
         detail=_detail,

@@ -84,7 +84,7 @@ def names_table(names: Callable[[], Names | None]) -> TableSpec[Compared]:
         ),
         order=("name",),
         group=_group,
-        haystack=lambda r, m: " ".join((*r.known.questions, *(a for one in r.answers for a in one.addresses))),
+        haystack=lambda r, m: "\n".join((*r.known.questions, *(a for one in r.answers for a in one.addresses))),
         fault=lambda r, m: r.fault is not None,
         detail=detail,
         empty=("It is on no network with names.", "Only overlays and bridges of your own have them."),

@@ -212,7 +212,7 @@ NETWORKS: TableSpec[Network] = TableSpec(
         "label": lambda r, m: labels_text(r.labels),
         "id": lambda r, m: r.id,
     },
-    haystack=lambda r, m: f"{r.name} {r.driver} {_subnet(r)} {flags(r)} {r.id[:12]}",
+    haystack=lambda r, m: f"{r.name}\n{r.driver}\n{_subnet(r)}\n{flags(r)}\n{r.id[:12]}",
     fault=lambda r, m: _health(r, m).word in ("filling", "failing"),
     record=_record,
     printed="id name driver scope node subnets services flags labels+",

@@ -91,7 +91,7 @@ PORTS: TableSpec[PortRow] = TableSpec(
         "protocol": lambda r, m: r.port.protocol,
     },
     haystack=lambda r, m: (
-        f"{r.port.port}/{r.port.protocol} {r.port.name}:{r.port.target} {r.port.mode} {where(r.port, m)}"
+        f"{r.port.port}/{r.port.protocol}\n{r.port.name}:{r.port.target}\n{r.port.mode}\n{where(r.port, m)}"
     ),
     fault=lambda r, m: bool(r.port.conflict),
     detail=lambda r, m, cells: port_detail(r.port, m, cells),

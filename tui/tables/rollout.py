@@ -232,7 +232,7 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
             "error": lambda r, m: r.error,
             "id": lambda r, m: r.task.id,
         },
-        haystack=lambda r, m: f"{r.slot} {r.step} {m.snapshot.node_name(r.task.node_id)} {r.task.image} {r.error}",
+        haystack=lambda r, m: f"{r.slot}\n{r.step}\n{m.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n{r.error}",
         fault=lambda r, m: r.step in ("failed", "pending", "goes back"),
         detail=detail,
         empty=("No replicas yet.", "The service is scaled to 0, or its tasks are still loading."),

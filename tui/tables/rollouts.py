@@ -144,7 +144,7 @@ ROLLOUTS: TableSpec[Service] = TableSpec(
         "stack": lambda r, m: r.stack,
         "id": lambda r, m: r.id,
     },
-    haystack=lambda r, m: f"{r.name} {stand(r, m).phase} {plain(_change(r, m))}",
+    haystack=lambda r, m: f"{r.name}\n{stand(r, m).phase}\n{plain(_change(r, m))}",
     fault=_fault,
     detail=_detail,
     empty=("No rollouts in the last hour.", "In Services, i changes the image and s scales."),

@@ -127,7 +127,7 @@ def _fault(row: ServiceRow, moment: Moment) -> bool:
 
 def _haystack(row: ServiceRow, moment: Moment) -> str:
     s = row.service
-    return f"{s.name} {s.image} {s.mode.value} {health(s, moment).word} {s.id[:12]}"
+    return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, moment).word}\n{s.id[:12]}"
 
 
 def _record(row: ServiceRow, moment: Moment) -> Record:

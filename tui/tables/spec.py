@@ -146,7 +146,7 @@ class TableSpec(Struct, Generic[R], frozen=True):
     measures: Mapping[str, Callable[[R, Moment], float]] = msgspec.field(default_factory=dict)
     """Named fields that the filter compares with numbers (``cpu>50%``), beside the columns that count."""
     haystack: Callable[[R, Moment], str] | None = None
-    """Text searched by a bare word in the filter; default: the texts of all columns."""
+    """Text searched by a bare word in the filter, one field per line; default: the texts of all columns."""
     fault: Callable[[R, Moment], bool] = lambda _, __: False
     """True for rows with a problem (faults only, ``F2``); by default none."""
     record: Callable[[R, Moment], Record] | None = None

@@ -318,8 +318,8 @@ TASKS: TableSpec[TaskRow] = TableSpec(
         "id": lambda r, m: r.task.id,
     },
     haystack=lambda r, m: (
-        f"{r.name} {task_state(r.task, m)} {m.snapshot.node_name(r.task.node_id)} {r.task.image} "
-        f"{error_text(r.task)} {r.task.container_id[:12]} {r.task.id[:12]}"
+        f"{r.name}\n{task_state(r.task, m)}\n{m.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n"
+        f"{error_text(r.task)}\n{r.task.container_id[:12]}\n{r.task.id[:12]}"
     ),
     fault=_fault,
     record=_record,

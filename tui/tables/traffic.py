@@ -139,7 +139,7 @@ def traffic_table(rows: Callable[[Snapshot, Place], Iterable[TrafficRow]], *, pa
             "port": lambda r, m: str(r.flow.port),
             "network": lambda r, m: r.flow.network,
         },
-        haystack=lambda r, m: f"{r.names[0]} {r.names[1]} {r.flow.port}/{r.flow.protocol} {r.flow.network} {r.how}",
+        haystack=lambda r, m: f"{r.names[0]}\n{r.names[1]}\n{r.flow.port}/{r.flow.protocol}\n{r.flow.network}\n{r.how}",
         fault=lambda r, m: r.fault,
         detail=_detail,
         note=_since,

@@ -245,3 +245,11 @@ def test_a_part_is_one_of_the_limit(text: str, expected: list[str]) -> None:
     rows = top.rows(world, Place("top"))
     assert [row.name for row in rows if found.predicate(row, moment(world))] == expected
     assert bool(found.error) == (text == "net>5%")
+
+
+@pytest.mark.parametrize("view", ["services", "containers", "networks", "tasks"])
+def test_a_name_can_be_anchored_at_both_ends(view: str) -> None:
+    table, now = TABLES[view], tables_world.moment()
+    row = table.rows(now.snapshot, Place(view))[-1]
+    name = row.service.name if view == "services" else row.name
+    assert compile_filter(f"^{name}$", table).predicate(row, now)
