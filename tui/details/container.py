@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Attachment, Container, ContainerDetail, Snapshot
-from backends.quoting import command_line
+from backends.quoting import command_line, join
 from backends.redaction import redacted_text, redacted_value, redacted_words
 from backends.state.health import container_health
 from backends.state.relations import relations
@@ -216,7 +216,7 @@ def _ports(sheet: Sheet, container: Container) -> None:
 
 def _runs_with(sheet: Sheet, container: Container, extra: ContainerDetail) -> None:
     sheet.head("Configuration")
-    words = " ".join(redacted_words((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
+    words = join(redacted_words((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
     sheet.fact("command", words)
     where = labelled("in", extra.workdir) if extra.workdir else ""
     sheet.fact("user", spaced(extra.user or "default of the image, else root", where))

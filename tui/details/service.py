@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Mode, Service, Snapshot, Task
-from backends.quoting import command_line
+from backends.quoting import command_line, join
 from backends.redaction import redacted_words
 from backends.state.judged import listed_tasks, services_health
 from backends.state.placement import placement
@@ -226,7 +226,7 @@ def _settings(sheet: Sheet, service: Service) -> None:
     sheet.fact("platforms", ", ".join(s.platforms) if sheet.full else "")
     sheet.fact("limits", limits(s.resources))
     if s.command or s.args:
-        sheet.fact("command", " ".join(redacted_words((*s.command, *s.args))))
+        sheet.fact("command", join(redacted_words((*s.command, *s.args))))
     sheet.fact("user", spaced(s.user, labelled("in", s.workdir) if s.workdir else ""))
     sheet.fact("host name", s.hostname)
     for name, path in s.configs:
