@@ -8,8 +8,12 @@ import os
 
 import pytest
 
+from backends.change.line import parse_line
 from backends.change.plan import Verdict
 from backends.change.predict.summary import lost_volumes, warnings
+from backends.change.run.batch import prepare_all
+from backends.change.run.changer import Changer
+from backends.change.run.journal import Journal
 from backends.change.verbs import NOUNS, verbs_of
 from tests.differential import inventory
 from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, TOO_MUCH, Commands
@@ -51,6 +55,7 @@ async def test_every_verb(trial, tmp_path):
     await _inherited_volumes(trial)
     await _moves(trial, tmp_path)
     await _data_stays_behind(trial)
+    await _marked_nodes(trial)
     await _no_room(trial)
     await _overcommitted(trial, tmp_path)
     await _in_use(trial, tmp_path)
@@ -128,7 +133,9 @@ async def _moves(trial, folder):
     assert (moved.verdict, moved.services[0].tasks) == (Verdict.ASK, "1 task moves")
     assert (await trial.run("", "node update --availability drain worker1")).verdict is Verdict.CONFIRM
     await trial.run("", "node update --availability active worker1")
-    assert (await deploy("worker1", 0)).verdict is Verdict.CONFIRM
+    stopped = await deploy("worker1", 0)
+    assert stopped.verdict is Verdict.CONFIRM
+    assert "No task of mv_web is left" in stopped.sentence
     await trial.run("", "stack rm mv")
 
 
@@ -156,6 +163,20 @@ async def _data_stays_behind(trial):
     await loses(f"service update -d {constraints} db", "The data in certs stays on worker1")
     await loses("node update --label-rm db worker2", "The service db stops")
     await trial.run("", "service rm db")
+
+
+async def _marked_nodes(trial):
+    # GIVEN a task on each worker, and room for one more on the manager
+    await trial.run("", "node update --availability pause manager1")
+    await trial.run("", f"service create {QUICK} --name pair --replicas 2 --replicas-max-per-node 1 {BOX}")
+    await trial.run("", "node update --availability active manager1")
+    # WHEN both workers are to be drained together THEN the plan warns, although neither part does
+    drains = [parse_line(f"docker node update --availability drain worker{number}") for number in (1, 2)]
+    batch = await prepare_all(Changer(trial.cluster, Journal(None), "lab"), drains, meant=())
+    assert [part.plan.verdict for _, part in batch.parts] == [Verdict.ASK] * 2
+    assert batch.whole.plan.verdict is Verdict.CONFIRM
+    assert "there is room for 1 of 2 tasks" in batch.whole.plan.know[0]
+    await trial.run("", "service rm pair")
 
 
 async def _no_room(trial):

@@ -71,7 +71,9 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         if delayed:
             yield f"The data in {what} is lost: no task uses it again, and the swarm deletes it later."
         else:
-            yield f"{'Deletes' if any(v.certain for v in group) else 'May delete'} {what}: {its} data is lost."
+            certain = [volume.certain for volume in group]
+            verb = "Deletes" if all(certain) else "Deletes up to" if any(certain) else "May delete"
+            yield f"{verb} {what}: {its} data is lost."
     for effect in effects:
         if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note and not effect.missing:
             yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."

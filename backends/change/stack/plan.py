@@ -45,10 +45,12 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     stops = sum(one.stops for one in fates)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
     otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is touched."
+    scaled_to_0 = [e.name for e in compiled.effects if (e.action, e.kind, e.note) == (Action.STOP, "service", "")]
+    outage = f" No task of {listing(scaled_to_0)} is left." if scaled_to_0 else ""
     return Story(
         title,
         (
-            f"{plural(stops, 'task')} {verbs}." if stops else otherwise,
+            f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise,
             f"Services: {told}." if told else "No service changes.",
         ),
         know=tuple(know if lost else ()),

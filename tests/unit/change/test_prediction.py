@@ -19,7 +19,7 @@ from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.predict.writes import predicted
 from backends.change.steps import ApiCall, Compiled
 from backends.errors import NotFound, Unreachable
-from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus
+from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus, Volume
 from backends.state.wording import differing
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.world import by_id, task, world
@@ -324,3 +324,30 @@ def test_the_ports_of_a_task_that_is_older_than_the_previous_spec_are_unknown(wr
     # WHEN its first spec returns THEN it stays, which is known only as long as that is the previous spec
     update = tasks.SpecUpdate(second, first, first if writes == 1 else second, {"t-db1": first["TaskTemplate"]})
     assert [e.certain for e in tasks.updated(db, db, update, snapshot) if e.action is Action.REPLACE] == certain
+
+
+@pytest.mark.parametrize(
+    ("on_node", "in_mount", "stays"),
+    [("", "", True), ("", "nfs", True), ("nfs", "", False), (None, "", True), (None, "nfs", False)],
+)
+def test_the_node_that_a_task_leaves_tells_whether_its_volume_is_a_share(on_node, in_mount, stays) -> None:
+    # GIVEN a share of the same name on the manager; ``on_node`` is None where the task's node cannot be read
+    db = changed(world().services["s-db"], mounts=(MountSpec(source="dbdata", filesystem=in_mount),))
+    snapshot = world(services=by_id(db), volumes=by_id(Volume(name="dbdata", node_id="mgr", options={"type": "nfs"})))
+
+    async def engine_of(node_id):
+        if on_node is None:
+            raise Unreachable("no key")
+        return Node([{"Name": "dbdata", "Options": {"type": on_node}}])
+
+    drain = ApiCall("POST", "/nodes/w1/update", body={"Availability": "drain"})
+    compiled = Compiled(request_of("node update --availability drain w1"), (drain,))
+    effects = asyncio.run(predicted(compiled, Inspector(snapshot, Node([]), engine_of))).effects
+    assert any(effect.action is Action.ABANDON for effect in effects) is stays
+
+
+def test_a_pending_replica_may_start_without_the_folder_that_it_wrote_to() -> None:
+    db = changed(world().services["s-db"], mounts=(MountSpec(type="bind", source="/srv/db"),))
+    past = task("t1", "s-db", 1, "w1", "shutdown", desired_state="shutdown", container_id="c", created=1.0)
+    effects = list(tasks.data_of_pending(db, world(tasks=by_id(past, task("t2", "s-db", 1, "", "pending")))))
+    assert list(warnings(effects)) == ["db.1 may start on another node, without the data in /srv/db."]

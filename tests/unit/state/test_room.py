@@ -11,7 +11,7 @@ import pytest
 
 from backends.model import Kind, PublishedPort, Resources, Service, Snapshot
 from backends.state.placement import Room, room
-from tests.unit.change.world import GIB, by_id, network, task, world
+from tests.unit.change.world import GIB, by_id, network, node, task, world
 
 
 def of(snapshot: Snapshot | None = None, **fields: Any) -> Room:
@@ -75,3 +75,8 @@ def test_only_nodes_that_fit_count(constraint: str) -> None:
     found = of(constraints=(constraint,))
     assert len(found.nodes) == (2 if "worker" in constraint else 0)
     assert bool(found.why) is not bool(found.nodes)
+
+
+def test_each_node_is_limited_by_its_scarcest_resource() -> None:
+    snapshot = world(nodes=by_id(node("w1", nano_cpus=10**9), node("w2", memory=GIB)), tasks=by_id())
+    assert of(snapshot, resources=Resources(reserve_cpu=10**9, reserve_memory=GIB)).more == 2
