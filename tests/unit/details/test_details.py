@@ -162,7 +162,7 @@ def test_a_container_is_described_with_what_inspecting_told() -> None:
     assert found is not None
     said = joined(found.lines)
     assert "pid 48122" in said
-    assert "entrypoint.sh php -S [::]:8080" in said
+    assert "entrypoint.sh php -S '[::]:8080'" in said
     assert "sandbox 0b9d33f1aaaa" in said
     assert "privileged" in said
 
