@@ -16,3 +16,10 @@ def test_a_rejected_task_is_unsettled_until_the_swarm_has_handled_it(desired, bu
 def test_a_loop_needs_a_warning_and_repeated_new_rejections(warned, new, loops):
     before, after = Inventory(tasks=dict.fromkeys(range(20))), Inventory(services={"s": {"Spec": {"Name": "web"}}})
     assert rejection_loops(warned, before, after, dict.fromkeys(range(20 + new), "s")) == loops
+
+
+@pytest.mark.parametrize(("arguments", "busy"), [(["true"], True), ([], False)])
+def test_a_one_shot_task_is_unsettled_while_it_runs(arguments, busy):
+    spec = {"ContainerSpec": {"Args": arguments}}
+    task = {"ServiceID": "s", "DesiredState": "running", "Status": {"State": "running"}, "Spec": spec}
+    assert bool(Inventory(tasks={"t": task}).unsettled()) is busy
