@@ -240,6 +240,8 @@ def _new_tasks(effects, before, after, complete):
             most[effect["owner"]] += effect["count"]
             if effect["action"] in ("move", "evict") and effect["certain"] and complete:
                 for task in (task for task in new if _slot(task) == _slot(before.tasks[effect["id"]])):
+                    if is_rejected(task) and effect["owner"] in rejecting:
+                        continue  # its own successor shows where the slot ends up
                     host = after.host(task.get("NodeID")) if task["Status"]["State"] != "pending" else ""
                     if effect["action"] == "move" and not host and doubtful[effect["owner"]] > 0:
                         doubtful[effect["owner"]] -= 1
