@@ -12,7 +12,7 @@ class VolumeDriverWire(Wire):
     """``DriverConfig`` of a volume mount."""
 
     Name: str = ""
-    Options: dict[str, str] | None = None
+    Options: StrMap = None
 
 
 class VolumeOptionsWire(Wire):

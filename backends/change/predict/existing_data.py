@@ -43,8 +43,9 @@ async def _missed_data(
     """The data that new tasks of a service may start without. ``in_use`` are the volumes that it runs with now. Other
     nodes are queried only if a volume is in question."""
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
-    # The volumes that are listed so far say nothing about other nodes.
-    if len(snapshot.nodes) < 2 or not eligible or not _named(service, in_use, replace(snapshot, volumes={})):
+    # Also where the mount asks for a share: an existing local volume of that name keeps its settings.
+    sources = {mount.source for mount in service.mounts if mount.type == "volume" and mount.driver in ("", "local")}
+    if len(snapshot.nodes) < 2 or not eligible or sources <= {"", *in_use}:
         return []
     unreadable = await inspector.read_volumes(snapshot.nodes)
     snapshot = replace(snapshot, volumes=inspector.snapshot.volumes)

@@ -129,9 +129,11 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
     if sum(any(effect.kind == "task" for effect in step.effects) for step in writes) < 2:
         return whole
-    # Each part has listed the tasks that it affects.
-    affected = {e.id: part.known.tasks[e.id] for part in parts for e in part.plan.effects if e.id in part.known.tasks}
-    known = replace(whole.known, tasks={**whole.known.tasks, **affected})
+    tasks = dict(whole.known.tasks)
+    for part in parts:  # each has listed the tasks of its own services
+        ids = {target.id for target in part.compiled.targets} | {effect.id for effect in part.plan.effects}
+        tasks |= {id: task for id, task in part.known.tasks.items() if task.service_id in ids}
+    known = replace(whole.known, tasks=tasks)
     joint = await predicted(replace(compiled, steps=writes), changer.inspector(known))
     shown = {(effect.action, effect.kind, effect.owner or effect.name) for effect in compiled.effects}
     added = [

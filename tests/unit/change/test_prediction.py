@@ -225,6 +225,11 @@ def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, w
     assert danger_of(effects) is danger
 
 
+def test_a_mount_that_asks_for_a_share_misses_an_existing_local_volume(monkeypatch) -> None:
+    monkeypatch.setitem(DBDATA, "VolumeOptions", {"DriverConfig": {"Options": {"type": "nfs"}}})
+    assert MISSES in warnings(_with_dbdata("w1", on="w2"))
+
+
 def test_a_mount_that_an_update_adds_may_miss_its_data() -> None:
     effects = _with_dbdata("w1", on="mgr", path="/services/s-web/update?version=1")
     assert MISSES in warnings(effects)
