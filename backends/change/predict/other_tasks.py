@@ -15,7 +15,7 @@ from math import ceil
 from backends.change.predict import tasks
 from backends.change.predict.capacity import competitors, is_too_small, may_stay_pending, needs_room
 from backends.change.predict.effects import Action, PredictedEffect
-from backends.model import Node, Resources, Service, Snapshot, Task
+from backends.model import Mode, Node, Resources, Service, Snapshot, Task
 from backends.state.placement import matches
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -93,6 +93,7 @@ def affected(
             ]
             found = [*dict.fromkeys(found), *_admitted([*effects, *found], snapshot)]
             found += _resumed([*effects, *found], snapshot)
+            found += _jobs_reconciled([*effects, *found], snapshot)
             if not found:
                 break
         return found
@@ -213,3 +214,12 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
     known = {effect.id for effect in effects}
     services = (service for service in snapshot.services.values() if service.name in starting)
     return [effect for each in services for effect in tasks.update_resumed(each, snapshot) if effect.id not in known]
+
+
+def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
+    """The further effects on global jobs of which a task may end. A job that the plan writes starts over instead."""
+    of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
+    names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}
+    known = {(effect.owner, effect.node) for effect in of_tasks}
+    jobs = (each for each in snapshot.services.values() if each.mode is Mode.GLOBAL_JOB and each.name in names)
+    return [e for job in jobs for e in tasks.job_reconciled(job, snapshot) if (e.owner, e.node) not in known]

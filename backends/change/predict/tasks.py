@@ -429,6 +429,23 @@ def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
         yield from (replace(effect, certain=False, resumed=True) for effect in effects)
 
 
+def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """What follows if a task of a global job ends. Only then does the job catch up with changes of nodes."""
+    current = [
+        task
+        for task in relations(snapshot).tasks_of(service.id)
+        if task.iteration == service.iteration and task.desired_state == "complete"
+    ]
+    for task in current:
+        node = snapshot.nodes.get(task.node_id)
+        if node is not None and not task.is_over and (node.availability == "drain" or node.state == "down"):
+            yield replace(_effect(Action.STOP, task, service, snapshot, delayed=True), certain=False)
+    covered = {task.node_id for task in current}
+    for node in eligible_nodes(service, snapshot):
+        if node.id not in covered:
+            yield from _maybe(_started(service, node=node.name))
+
+
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """What follows if the swarm rejects a task that has its node already. A completed task of a job runs again."""
     service = snapshot.services[task.service_id]

@@ -77,6 +77,16 @@ def test_completed_jobs_count_before_docker_29_6(version, expected) -> None:
     assert ((Action.REPLACE, "db") in _actions(effects)) is expected
 
 
+@pytest.mark.parametrize(("gib", "expected"), [(9, {("renew", "w1"), ("stop", "mgr"), ("start", "w2")}), (0, set())])
+def test_a_global_job_catches_up_with_its_nodes_when_a_task_is_rejected(gib, expected) -> None:
+    # GIVEN a job that still has a task on the drained manager, and none on a node that joined later
+    job = _service("job", gib, mode=Mode.GLOBAL_JOB)
+    snapshot = _swarm(*((job, task(n, "job", 0, n, "pending", desired_state="complete")) for n in ("w1", "mgr")))
+    effects = _after(replace(snapshot, nodes={**snapshot.nodes, "w2": node("w2")}), LABEL)
+    assert {(effect.action.value, effect.node) for effect in effects} == expected
+    assert not any(effect.certain for effect in effects)
+
+
 def test_a_pending_task_competes_for_the_room_that_an_update_frees() -> None:
     snapshot = _swarm((_service("batch", 5), task("t-batch", "batch", 1, "", "pending")))
     db, update = snapshot.services["db"], tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {})
