@@ -39,14 +39,26 @@ def noting_write(text):
 opening.Opening.load, opening.write = late_load, noting_write
 sys.exit(main(sys.argv[2:]))
 """
+#: The feed lists nothing until the file ``list`` is there; keys wait for it for so many polls.
+_LATE_FEED = """
+import asyncio, os, sys
+from backends.state.feed.asking import Asker
+from tui.start import takeover
+takeover._FEED_POLLS, list_now = {polls}, Asker._list
+async def list_late(*arguments):
+    while not os.path.exists(sys.argv[1] + "/list"):
+        await asyncio.sleep(0.005)
+    await list_now(*arguments)
+Asker._list = list_late
+"""
 _MODES = re.compile(r"\x1b\[[?><][0-9;$]*[a-z]|\x1b\].*?(\x07|\x1b\\)")
 
 
 @contextlib.contextmanager
-def drawn(folder, scene, *options, size=(160, 48), blind=b""):
+def drawn(folder, scene, *options, size=(160, 48), blind=b"", prelude=""):
     """The program, stopped behind its first picture."""
     with ThreadedFakeServer(scene) as server:
-        words = [sys.executable, "-c", _PROGRAM, str(folder), "-H", f"unix://{server.socket_path}", *options]
+        words = [sys.executable, "-c", prelude + _PROGRAM, str(folder), "-H", f"unix://{server.socket_path}", *options]
         with TerminalProgram(words, columns=size[0], rows=size[1]) as program:
             assert program.when(lambda data: data.endswith(b"? help "))
             program.skeleton = program.written
@@ -126,6 +138,22 @@ def test_a_key_typed_before_any_row_was_shown_changes_nothing(tmp_path):
     with drawn(tmp_path, "quiet", "--view", "containers", blind=b"jr") as program:
         (tmp_path / "load").touch()
         shows(program, "typed before the list was shown")
+
+
+def test_a_key_for_the_first_picture_waits_for_a_slow_feed(tmp_path):
+    with drawn(tmp_path, "quiet", "--view", "services", prelude=_LATE_FEED.format(polls=600_000)) as program:
+        program.send(b"s")
+        (tmp_path / "load").touch()
+        shows(program, "s scale")
+        (tmp_path / "list").touch()
+        shows(program, "Scale ")
+
+
+def test_a_row_that_the_feed_has_not_listed_yet_is_not_called_gone(tmp_path):
+    with drawn(tmp_path, "quiet", "--view", "services", prelude=_LATE_FEED.format(polls=1)) as program:
+        program.send(b"E")
+        (tmp_path / "load").touch()
+        shows(program, "edit: the list is still loading")
 
 
 def test_another_size_meanwhile_is_painted_whole(tmp_path):

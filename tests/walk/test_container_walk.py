@@ -65,7 +65,8 @@ def test_a_name_that_two_nodes_have_needs_its_node(lab: Lab, two: tuple[LabNode,
         return subprocess.run(lab.manager.enter(program), cwd=ROOT, capture_output=True, text=True)
 
     # GIVEN a name that two containers have WHEN one is to be stopped THEN it is refused with both nodes
-    refused = do("docker", "stop", "-t", "1", "twin")
+    # After the timeout for the other node, the name would mean the manager's container, as it does to docker.
+    refused = do("--timeout", "90", "docker", "stop", "-t", "1", "twin")
     assert refused.returncode == 2
     assert f"2 nodes have a container twin: {two[0].name} and {two[1].name}" in refused.stderr
     # WHEN its node is said THEN that one stops, and only it

@@ -796,6 +796,9 @@ class MainScreen(Screen[None]):
             answer = "it was typed before the list was shown; press it again"
             self.hearing.interrupt()
         if answer is not True:
+            loading = self.moment.snapshot.listed.keys() - context.snapshot.listed.keys()
+            if any(target.kind in loading for target in context.targets):
+                answer = "the list is still loading; press it again"
             if action.changes:
                 self.say(f"{action.title}: {answer}", bad=True)
             else:

@@ -18,8 +18,10 @@ from tui.start.opening import Opening
 if TYPE_CHECKING:
     from tui.screens.main import MainScreen
 
-#: Looks, a millisecond apart, after which the takeover goes on without what it waits for.
-_LOOKS = 200
+#: Polls, a millisecond apart, after which the takeover goes on without what it waits for.
+_POLLS = 200
+#: The same for keys that wait for the feed: actions look their objects up in its snapshot.
+_FEED_POLLS = 5000
 
 
 class Takeover:
@@ -36,8 +38,11 @@ class Takeover:
         """Starts the cluster, and waits until it knows what the first picture shows, or has a problem."""
         if self.snapshot is not None:
             await cluster.start()
-            kinds = self.snapshot.listed.keys()
-            await _until(lambda: bool(cluster.snapshot.link.problem) or kinds <= cluster.snapshot.listed.keys())
+            await _until(lambda: self._caught_up(cluster))
+
+    def _caught_up(self, cluster: Cluster) -> bool:
+        live = cluster.snapshot
+        return self.snapshot is None or bool(live.link.problem) or self.snapshot.listed.keys() <= live.listed.keys()
 
     def prepare(self, driver: FrameDriver) -> None:
         """Gives the driver the cells on the terminal and the input so far, before it starts."""
@@ -58,6 +63,8 @@ class Takeover:
             driver.memory.forget()
         driver.reveal(standing)
         paint_all(screen)
+        if not self._caught_up(screen.cluster):
+            await _until(lambda: self._caught_up(screen.cluster), _FEED_POLLS)
         screen.typed_blind = opening.typed_blind or self.snapshot is None
         for _ in range(len(self.keys)):
             screen.dnet.deliver(self.keys.popleft())
@@ -67,8 +74,8 @@ class Takeover:
             screen.dnet.deliver(self.keys.popleft())
 
 
-async def _until(done: Callable[[], bool]) -> None:
-    for _ in range(_LOOKS):
+async def _until(done: Callable[[], bool], polls: int = _POLLS) -> None:
+    for _ in range(polls):
         await asyncio.sleep(0.001)
         if done():
             return
