@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from backends.fake.http import HttpError, HttpRequest, Reply
-from backends.fake.make.node import NO_LEADER, NOT_IN_SWARM, NOT_MANAGER
+from backends.fake.make.node import LOCKED, NO_LEADER, NOT_IN_SWARM, NOT_MANAGER
 from backends.fake.swarm.orchestrator import Orchestrator
 from backends.fake.swarm.rollout import Rollouts
 from backends.fake.world import Host, World
@@ -61,6 +61,8 @@ class Api:
     def need_manager(self) -> None:
         """Raises ``HttpError`` 503 or 500 where this engine cannot speak for a swarm."""
         node = self.world.nodes.get(self.host.node_id)
+        if self.host.info.get("Swarm", {}).get("LocalNodeState") == "locked":
+            raise HttpError(503, LOCKED)
         if self.world.cluster is None or node is None:
             raise HttpError(503, NOT_IN_SWARM)
         if node["Spec"]["Role"] != "manager":

@@ -32,7 +32,7 @@ from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
 from backends.errors import ReadOnly
 from backends.fake import FakeServer, ThreadedFakeServer
-from backends.model import Key, Kind
+from backends.model import EMPTY, Key, Kind, Snapshot
 from backends.transport.base import transport_for
 
 AROUND = Surroundings(environ={})
@@ -50,6 +50,17 @@ class Hurried:
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds / 4.0)
+
+
+@dataclass
+class StaleCluster:
+    """A cluster whose feed has stopped at one snapshot."""
+
+    cluster: EngineCluster
+    snapshot: Snapshot
+
+    def __getattr__(self, name):
+        return getattr(self.cluster, name)
 
 
 @dataclass
@@ -119,6 +130,24 @@ async def test_a_plan_stands_on_what_is_read_anew(desk: Desk) -> None:
     assert {"quorum", "memory", "addresses", "undo"} <= {word for word, _ in found.plan.facts}
     # and what the session shows is not touched by that
     assert Kind.TASK not in desk.cluster.snapshot.listed
+
+
+async def test_a_plan_uses_the_role_that_the_engine_has_now(desk: Desk) -> None:
+    def remembering(snapshot):
+        return replace(desk.changer, cluster=StaleCluster(desk.cluster, snapshot))
+
+    # GIVEN a manager that was locked after the last snapshot
+    info, unlocked = desk.server.api.host.info, desk.cluster.snapshot
+    info["Swarm"] = {"LocalNodeState": "locked", "ControlAvailable": False, "NodeID": ""}
+    locked = replace(EMPTY, engine=await desk.cluster.engine.info())
+    # WHEN it is unlocked THEN the plan does not fail on the swarm's listings
+    around = replace(AROUND, read_input=desk.server.world.unlock_key.encode)
+    changer = remembering(unlocked)
+    outcome = await changer.take(await changer.prepare(parse_line("docker swarm unlock"), around, meant=()))
+    assert outcome.state is OutcomeState.DONE
+    # WHEN a drain is planned before the next snapshot THEN it knows the tasks that move
+    drain = parse_line("docker node update --availability drain worker-1")
+    assert (await remembering(locked).prepare(drain, AROUND, meant=())).plan.drain.moved
 
 
 async def test_a_change_is_followed_to_its_end_and_written_down(desk: Desk) -> None:

@@ -39,12 +39,12 @@ from backends.change.service.convergence import Convergence, Progress
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
-from backends.errors import BackendError, NotFound, ReadOnly
+from backends.errors import BackendError, NotFound, NotManager, ReadOnly
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Task, Value
 from backends.network_survey import survey
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
-from backends.state.fold.inputs import LOCAL_KINDS, EngineTold, Input, Listing, Scope
+from backends.state.fold.inputs import LOCAL_KINDS, EngineTold, Listing, Scope
 
 Tell = Callable[[str], None]
 """Hears how it stands, in words, when that has changed."""
@@ -155,11 +155,20 @@ class Changer:
         return await _with_history_limit(known, self.engine) if changes_tasks else known
 
     async def _listed_anew(self, request: Request) -> Snapshot:
-        known, inputs = await self._seen_from_node(self.cluster.snapshot), list[Input]()
-        if known.engine is None:
-            info = await self.engine.info()
-            inputs.append(EngineTold(info, self.now()))
-            known = fold(known, inputs).snapshot
+        """The engine's role decides what is listed, and the feed notices a new role late: after a lock, an unlock,
+        a promotion or a demotion. ``/info`` is slow, so it is read only where the role is in doubt."""
+        known = await self._seen_from_node(self.cluster.snapshot)
+        if known.engine is None or not (known.is_manager or verb_of(request).alone):
+            known = await self._with_info(known)
+        try:
+            return await self._with_listings(request, known)
+        except NotManager:
+            return await self._with_listings(request, await self._with_info(known))
+
+    async def _with_info(self, known: Snapshot) -> Snapshot:
+        return fold(known, [EngineTold(await self.engine.info(), self.now())]).snapshot
+
+    async def _with_listings(self, request: Request, known: Snapshot) -> Snapshot:
         # A swarm that is being begun, or begun anew without its majority, cannot be asked.
         begins = verb_of(request).name == "swarm init"
         kinds = [Kind.NETWORK] + ([Kind.NODE, Kind.SERVICE] if known.is_manager and not begins else [])

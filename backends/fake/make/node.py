@@ -198,6 +198,9 @@ NO_LEADER = (
     "Make sure more than half of the managers are online."
 )
 LOST_LEADER = "raft: failed to process the request: node lost leader status"
+LOCKED = (
+    'Swarm is encrypted and needs to be unlocked before it can be used. Please use "docker swarm unlock" to unlock it.'
+)
 NOT_MANAGER = (
     "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. "
     "Please run this command on a manager node or promote the current node to a manager."
