@@ -12,8 +12,8 @@ from backends.api import Cluster
 from backends.errors import BackendError, NotFound
 from backends.files.access import ContainerFiles, is_below
 from backends.files.editing import read_file
-from backends.files.tree import FOLDER, SPECIAL, Item, Progress, place_for, scan, unpack
-from backends.files.writing import Confirm, check_writable, kind_at, local_failure, put, refuse_risk
+from backends.files.tree import FOLDER, SPECIAL, Item, Progress, StagedCopy, place_for, scan
+from backends.files.writing import Confirm, Overwrite, check_writable, finish, kind_at, local_failure, put, refuse_risk
 from backends.model import Container
 
 
@@ -34,7 +34,14 @@ def absolute(path: str) -> str:
 
 
 async def copy_out(
-    cluster: Cluster, container: Container, source: str, target: str, progress: Progress, *, follow_link: bool = False
+    cluster: Cluster,
+    container: Container,
+    source: str,
+    target: str,
+    progress: Progress,
+    confirm: Confirm = refuse_risk,
+    *,
+    follow_link: bool = False,
 ) -> Path:
     """Copies a file or folder to this machine; into ``target`` where that is a folder. Returns its place. Raises
     ``BackendError``."""
@@ -51,17 +58,29 @@ async def copy_out(
     contents = _means_contents(source) or not name  # the root has no name, however it is spelled
     try:
         place = place_for(name, target, is_folder=entry.is_folder, contents=contents)
-        merge = contents and place.is_dir()
-        await files.read(path, lambda stream: unpack(stream, place, progress, merge=merge))
-    except asyncio.CancelledError:
-        if not progress.complete:
-            raise
+        await _download(files, path, place, progress, confirm, merge=contents and place.is_dir())
     except OSError as error:
         raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
     if not files.is_hidden(path):
         hidden = (point for point in files.mounts if files.is_hidden(point) and is_below(point, path))
         progress.left_out += [f"{point} is kept in memory, and is copied only by its own path" for point in hidden]
     return place
+
+
+async def _download(
+    files: ContainerFiles, path: str, place: Path, progress: Progress, confirm: Confirm, *, merge: bool
+) -> None:
+    """Asks about a single file before the transfer. What a merge replaces is known only afterwards."""
+    if await asyncio.to_thread(place.is_file):
+        await confirm(Overwrite((str(place),), local=True))
+    copy = StagedCopy(place, progress, merge=merge)
+    try:
+        replaced = await files.read(path, copy.unpack)
+        if merge and replaced:
+            await confirm(Overwrite(replaced, local=True))
+        await finish(asyncio.to_thread(copy.commit))
+    finally:
+        await finish(asyncio.to_thread(copy.discard))
 
 
 async def copy_in(

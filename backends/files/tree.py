@@ -38,8 +38,6 @@ class Progress:
     """What a copy lacks, each with the reason."""
     warning: str = ""
     """What to know although the copy is complete: a changed owner or mode, a staging folder that is left."""
-    complete: bool = False
-    """True once it is in place on this machine: a cancel comes too late then."""
 
 
 class Counting:
@@ -201,35 +199,58 @@ class _StrictHeader(tarfile.TarInfo):
             raise tarfile.ReadError(str(error)) from error
 
 
-def unpack(stream: BinaryIO, target: Path, progress: Progress, *, merge: bool = False) -> None:
-    """Unpacks a tar stream of one file or folder as ``target``, or with ``merge`` into that folder. Nothing there
-    changes before all has arrived. Raises ``BackendError``, ``OSError`` and ``TarError``."""
-    progress.done = 0
-    folder = target if merge else target.parent
-    try:
-        stage = tempfile.mkdtemp(prefix=f".{target.name[:50]}.", suffix=PART, dir=folder)
-    except OSError as error:
-        raise OSError(error.errno, error.strerror, str(folder)) from error
-    try:
-        part = Path(stage, "part")
+class StagedCopy:
+    """A copy of one file or folder as ``target``, or with ``merge`` into that folder. Nothing there changes before
+    ``commit``; ``discard`` must follow in any case."""
+
+    def __init__(self, target: Path, progress: Progress, *, merge: bool = False) -> None:
+        self._target, self._progress, self._merge = target, progress, merge
+        self._stage = ""
+        self._folders: dict[Path, tarfile.TarInfo] = {}
+        self._left_out: list[str] = []
+
+    @property
+    def _part(self) -> Path:
+        return Path(self._stage, "part")
+
+    def unpack(self, stream: BinaryIO) -> tuple[str, ...]:
+        """Stages a tar stream, in place of an earlier attempt. Returns the files that ``commit`` will replace. Raises
+        ``BackendError``, ``OSError`` and ``TarError``."""
+        self.discard()
+        self._progress.done = 0
+        folder = self._target if self._merge else self._target.parent
+        try:
+            self._stage = tempfile.mkdtemp(prefix=f".{self._target.name[:50]}.", suffix=PART, dir=folder)
+        except OSError as error:
+            raise OSError(error.errno, error.strerror, str(folder)) from error
         with tarfile.open(fileobj=stream, mode="r|", bufsize=BLOCK, tarinfo=_StrictHeader) as tar:
-            folders, left_out = _unpack(tar, part, progress)
+            self._folders, self._left_out = _unpack(tar, self._part, self._progress)
         while stream.read(BLOCK):
             pass  # the sender may yet report a failure
-        if not os.path.lexists(part):
+        if not os.path.lexists(self._part):
             raise BackendError("There is nothing in it that can be copied.")
-        moves = _moves(part, target, merge=merge)
+        return tuple(str(path) for _, path in _moves(self._part, self._target, merge=self._merge) if path.exists())
+
+    def commit(self) -> None:
+        """Checks the target again, since a question may have been open, and puts the copy in place. Raises
+        ``BackendError`` and ``OSError``."""
+        moves = _moves(self._part, self._target, merge=self._merge)
+        for part in (part for part, path in moves if path.exists()):
+            with contextlib.suppress(PermissionError), part.open("rb") as file:
+                os.fsync(file.fileno())  # some file systems report a full disk only now
         # Folders get their modes last: one that is read-only could be neither moved nor removed.
-        modes = {target / path.relative_to(part): member for path, member in folders.items()}
+        modes = {self._target / path.relative_to(self._part): member for path, member in self._folders.items()}
         modes = {path: member for path, member in modes.items() if not os.path.lexists(path)}
         _move(moves)
-        progress.complete = True
-        progress.left_out += left_out
+        self._progress.left_out += self._left_out
         for path in sorted(modes, reverse=True):
             with contextlib.suppress(OSError):
                 _set_metadata(path, modes[path])
-    finally:
-        shutil.rmtree(stage, ignore_errors=True)
+
+    def discard(self) -> None:
+        """Removes the staging folder."""
+        if self._stage:
+            shutil.rmtree(self._stage, ignore_errors=True)
 
 
 def _unpack(tar: tarfile.TarFile, part: Path, progress: Progress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
@@ -299,9 +320,6 @@ def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
         raise BackendError(f"Nothing was copied: {target.parent} is another file system.", hint="Copy it by itself.")
     if not os.access(target.parent, os.W_OK | os.X_OK):
         raise BackendError(f"Nothing was copied: {target.parent}: Permission denied.")
-    if old:
-        with contextlib.suppress(PermissionError), part.open("rb") as file:
-            os.fsync(file.fileno())  # some file systems report a full disk only now
     return [(part, target)]
 
 

@@ -59,10 +59,13 @@ class Overwrite:
     """Why some cannot be staged, and what follows from that; empty where all can."""
     permissions: str = ""
     """Which of them get another owner or mode; empty where none does."""
+    local: bool = False
+    """The files are on this machine, not in the container."""
 
     def sentences(self, container: str) -> tuple[str, ...]:
         """Says what is lost, for a question."""
-        loss = f"This overwrites {listing(self.paths)} in {container}; the old contents are not kept."
+        place = "on this machine" if self.local else f"in {container}"
+        loss = f"This overwrites {listing(self.paths)} {place}; the old contents are not kept."
         return tuple(filter(None, (loss, self.permissions, self.risk)))
 
 
@@ -154,7 +157,7 @@ class _Upload:
             for file in in_place:
                 await file.write(self._items[file.path], self._progress)
                 self._state = f"{self._state} {file.path} was written.".strip()
-            if not await _finish(self._commit()):
+            if not await finish(self._commit()):
                 await self._write_directly()
         except (BackendError, OSError, asyncio.CancelledError) as error:
             left = await self._clean_up()
@@ -360,7 +363,7 @@ class _Upload:
                         self._stages.remove(stage)
 
         with contextlib.suppress(BackendError, TimeoutError, asyncio.CancelledError):
-            await _finish(remove_all())
+            await finish(remove_all())
         return (
             f"A staging folder may be left in the container: {listing(sorted(self._stages))}." if self._stages else ""
         )
@@ -460,7 +463,7 @@ def _digest(source: IO[bytes]) -> bytes:
     return digest.digest()
 
 
-async def _finish(work: Coroutine[None, None, _T]) -> _T:
+async def finish(work: Coroutine[None, None, _T]) -> _T:
     """Runs a short step to its end although it is cancelled once; a second cancel ends it."""
     task = asyncio.ensure_future(work)
     try:

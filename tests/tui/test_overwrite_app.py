@@ -52,6 +52,18 @@ async def test_production_asks_before_a_copy_or_an_edit_overwrites(
         assert sorted(s.outcomes) == ["cancelled", "done"]
 
 
+async def test_production_asks_before_a_copy_overwrites_a_local_file(tmp_path: Path) -> None:
+    local = tmp_path / "note"
+    local.write_text("old\n")
+    async with stage("containers", mark="production") as s:
+        toolbox(s).write("/note", "new\n")
+        await s.line(f"cp toolbox:/note {local}")
+        await s.see("Type toolbox to continue")
+        assert local.read_text() == "old\n"
+        await s.pilot.press(*"toolbox", "enter")
+        await s.until(lambda: local.read_text() == "new\n", "the copy")
+
+
 async def test_a_mounted_file_is_written_in_place_after_a_yes(tmp_path: Path) -> None:
     (tmp_path / "new").write_text("new\n")
     async with stage("containers") as s:

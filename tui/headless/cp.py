@@ -26,6 +26,8 @@ from tui.headless.settle import ClusterWatch, ConnectedCluster
 from tui.text.ago import size
 from tui.text.clean import clean
 
+_CLEAR_ROW = "\r\x1b[K"
+
 
 async def run(connection: ConnectedCluster, given: Arguments) -> int:
     """Copies; the exit code. Raises ``UsageError`` and ``BackendError``."""
@@ -40,11 +42,14 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
         finder = Finder(cluster, watch, given.timeout)
         container = await finder.one(line.name, given.node, stopped=True)
         name = finder.name(container)
-    progress = Progress()
-    showing = asyncio.create_task(_show(progress)) if os.isatty(2) and not given.quiet else None
+    progress, terminal = Progress(), asyncio.Lock()
+    showing = asyncio.create_task(_show(progress, terminal)) if os.isatty(2) and not given.quiet else None
 
     async def confirm(overwrite: Overwrite) -> None:
-        await _confirm(overwrite, line.name, given, connection.production)
+        async with terminal:
+            if showing is not None:
+                sys.stderr.write(_CLEAR_ROW)
+            await _confirm(overwrite, line.name, given, connection.production)
 
     try:
         if line.into:
@@ -56,7 +61,9 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
             place = f"{name}:" + await noted(changer, container, said, work)
         else:
             place = str(
-                await copy_out(cluster, container, line.path, line.local, progress, follow_link=line.follow_link)
+                await copy_out(
+                    cluster, container, line.path, line.local, progress, confirm, follow_link=line.follow_link
+                )
             )
     except Declined as declined:
         raise UsageError(str(declined)) from None
@@ -110,19 +117,20 @@ async def _ask(question: str) -> str:
     return os.fsdecode(os.read(0, 4096)).strip()
 
 
-async def _show(progress: Progress) -> None:
+async def _show(progress: Progress, terminal: asyncio.Lock) -> None:
     """Keeps one row of the terminal current, and clears it at the end."""
     began = time.monotonic()
     try:
         while True:
             await asyncio.sleep(0.5)
-            if not progress.done:  # a question may be open
+            if not progress.done:
                 began = time.monotonic()
+            if not progress.done or terminal.locked():  # a question is open
                 continue
             rate = progress.done / (time.monotonic() - began)
             of = f" of {size(progress.total)}" if progress.total else ""
-            sys.stderr.write(f"\r\x1b[K{size(progress.done)}{of}, {size(rate)}/s")
+            sys.stderr.write(f"{_CLEAR_ROW}{size(progress.done)}{of}, {size(rate)}/s")
             sys.stderr.flush()
     finally:
-        sys.stderr.write("\r\x1b[K")
+        sys.stderr.write(_CLEAR_ROW)
         sys.stderr.flush()

@@ -105,17 +105,19 @@ class Copies:
 
     async def _copy(self, copy: Copy, key: Key, copied: CopyLine) -> None:
         cluster, local = self._cluster, folders.whole(copied.local)
+        confirm = confirm_on(self._screen, copied.name)
         try:
             container = await container_at(cluster, key)
             if copied.into:
                 changer = self._screen.change_flow.changer
                 said = copy_line(changer, container, local, copied.path, *copied.flags)
-                confirm = confirm_on(self._screen, copied.name)
                 options = {"follow_link": copied.follow_link, "archive": copied.archive}
                 work = copy_in(cluster, container, local, copied.path, copy.progress, confirm, **options)
                 copy.made = await noted(changer, container, said, work)
             else:
-                await copy_out(cluster, container, copied.path, local, copy.progress, follow_link=copied.follow_link)
+                await copy_out(
+                    cluster, container, copied.path, local, copy.progress, confirm, follow_link=copied.follow_link
+                )
         except asyncio.CancelledError as cancelled:
             copy.outcome, copy.cancelled = (
                 f"ended. {cancelled}" if str(cancelled) else "ended; nothing of it is left",

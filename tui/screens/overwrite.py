@@ -1,4 +1,4 @@
-"""The question before files of a container are overwritten."""
+"""The question before a copy or an edit overwrites files."""
 
 from __future__ import annotations
 

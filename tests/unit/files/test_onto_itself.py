@@ -15,8 +15,9 @@ from backends.engine.client import SdkEngine
 from backends.files.access import ContainerFiles
 from backends.files.copying import copy_in
 from backends.files.editing import read_content
-from backends.files.tree import PART, Progress, unpack
+from backends.files.tree import PART, Progress
 from backends.files.writing import _Upload
+from tests.unit.files.test_tree import unpack
 from tests.unit.headless.test_cp import connected
 
 

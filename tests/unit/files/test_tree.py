@@ -13,7 +13,16 @@ import pytest
 
 from backends.errors import BackendError, Conflict
 from backends.files.folder import read_headers, read_rows
-from backends.files.tree import Progress, pack, place_for, scan, unpack
+from backends.files.tree import Progress, StagedCopy, pack, place_for, scan
+
+
+def unpack(stream, target, progress, *, merge=False):
+    copy = StagedCopy(target, progress, merge=merge)
+    try:
+        copy.unpack(stream)
+        copy.commit()
+    finally:
+        copy.discard()
 
 
 def archive(*members: tuple[str, bytes, str]) -> io.BytesIO:

@@ -219,6 +219,18 @@ async def test_production_overwrites_only_with_the_name(tmp_path: Path) -> None:
         assert await text_of(connection, "toolbox", "/tmp/f") == b"second"
 
 
+@pytest.mark.parametrize("source", ["toolbox:/etc/hostname", "toolbox:/etc/."])
+async def test_production_overwrites_local_files_only_with_the_name(tmp_path: Path, source: str) -> None:
+    (tmp_path / "hostname").write_text("precious")
+    given = Arguments("cp", words=(source, str(tmp_path)))
+    async with connected(production=True) as connection:
+        with pytest.raises(UsageError, match=r"overwrites \S+/hostname on this machine.* --confirm toolbox"):
+            await cp.run(connection, given)
+        assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"hostname": "precious"}
+        await cp.run(connection, replace(given, confirm="toolbox"))
+        assert (tmp_path / "hostname").read_bytes() == await text_of(connection, "toolbox", "/etc/hostname")
+
+
 async def test_a_readonly_session_copies_out_only(tmp_path: Path) -> None:
     async with connected(readonly=True) as connection:
         assert await cp.run(connection, Arguments("cp", words=("toolbox:/etc/hostname", str(tmp_path)))) == 0
