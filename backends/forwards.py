@@ -98,6 +98,8 @@ class Dialer:
     def __init__(self, cluster: Cluster, container: Container, port: int) -> None:
         self._cluster, self.container, self._port = cluster, container, port
         self.way: Way | None = None
+        self._attachment: tuple[str, Json] | None = None
+        """The container, its process and its networks, for which ``way`` holds."""
 
     @property
     def words(self) -> str:
@@ -124,15 +126,12 @@ class Dialer:
     async def dial(self) -> TcpPipe:
         """Opens a connection, to the successor where the swarm has replaced the container. Raises ``BackendError`` with
         the reason why there is none."""
-        snapshot = self._cluster.snapshot
-        self.container, before = successor(snapshot, self.container), self.container
-        if self.container.id != before.id or not runs(snapshot, self.container):
-            self.way = None  # the address of a stopped one gives no answer, not even a refusal
+        self.container = successor(self._cluster.snapshot, self.container)
+        inspected, pid = await self._inspect()
         if self.way is not None:
             with contextlib.suppress(BackendError):
                 return await self._by(self.way)
             self.way = None  # it may listen elsewhere now
-        inspected, pid = await self._inspect()
         for address in await self._addresses(inspected):
             way = Way(_BY_NODE, address)
             with contextlib.suppress(BackendError):
@@ -148,7 +147,11 @@ class Dialer:
         state = inspected.get("State") if isinstance(inspected, dict) else None
         if not isinstance(inspected, dict) or not isinstance(state, dict) or not state.get("Running"):
             raise NotFound("The container does not run: a port needs a running one.", status=409)
-        return inspected, str(int(str(state.get("Pid") or 0)))
+        pid = str(int(str(state.get("Pid") or 0)))
+        attachment = (f"{self.container.id} {pid}", nested(inspected, "NetworkSettings", "Networks"))
+        if attachment != self._attachment:  # its old address or process ID may be another container's by now
+            self.way, self._attachment = None, attachment
+        return inspected, pid
 
     async def _by(self, way: Way) -> TcpPipe:
         nodes, node_id = self._cluster.nodes, self.container.node_id

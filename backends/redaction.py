@@ -7,7 +7,7 @@ pattern is anchored, bounded, or consumes what it has read.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 #: Stands in place of a secret.
@@ -231,10 +231,11 @@ def redacted_word(word: str) -> str:
     return redacted_text(word, is_argument=True)
 
 
-def redacted_words(words: Iterable[str]) -> list[str]:
-    """Redacts an argument list, including the word that follows ``--password`` and the like."""
+def redacted_words(words: Iterable[str], program: Sequence[str] = ()) -> list[str]:
+    """Redacts an argument list, including the word that follows ``--password`` and the like. ``program`` is an
+    entrypoint that they are passed to: it decides which short options take a password."""
     options, result, hide = _Options(), list[str](), False
-    for word in words:
+    for word in (*program, *words):
         before = "".join(f"{earlier[-_LOOK_BACK:]} " for earlier in result[-_MAX_WORDS_BEFORE:])
         hide = hide or any(match.end() == len(before) for match in _BEFORE_SECRET.finditer(before))
         if hide and not word.startswith("--") and not _is_port_mapping(result[-1], word):
@@ -247,7 +248,7 @@ def redacted_words(words: Iterable[str]) -> list[str]:
         result.append(f"{option}{HIDDEN}" if is_secret else redacted_word(word))
         hide = bool(_NAME.fullmatch(word)) and options.takes_secret(word)
         options.note(word, before.rstrip(" ").endswith(_SEPARATORS))
-    return result
+    return result[len(program) :]
 
 
 def redacted_body(body: Any, field: str = "") -> Any:
@@ -270,7 +271,7 @@ def _redacted_member(parent: Mapping[str, Any], key: str, field: str) -> Any:
     if key in ("Args", "Cmd") and _is_words(value):  # their program is in another field
         program = parent.get("Command") or parent.get("Entrypoint") or [parent.get("Path", "")]
         if _is_words(program):
-            return redacted_words([*program, *value])[len(program) :]
+            return redacted_words(value, program)
     return redacted_body(value, key)
 
 

@@ -17,7 +17,7 @@ from backends.change.cli.words import Word, first_command, given_words, line_wor
 from backends.change.request import Request, Several
 from backends.change.verb import SHORT
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verb_of, verbs_of
-from backends.redaction import HIDDEN, redacted_words
+from backends.redaction import redacted_words
 
 #: Options of ``sudo`` that take a value.
 _SUDO_VALUED = frozenset({"-u", "--user", "-g", "--group", "-h", "-p", "-C", "-r", "-t"})
@@ -59,13 +59,7 @@ def redacted_line(request: Request) -> str:
     """The docker command of a request with ``***`` in place of its secrets."""
     if isinstance(request, Several):
         return " && ".join(map(redacted_line, (*request.parts, *request.last)))
-    return " ".join(map(_quoted_unless_plain, rendered_words(request, secrets=False)))
-
-
-def _quoted_unless_plain(word: str) -> str:
-    """Quotes a redacted word, but not for its ``***`` alone."""
-    plain = word.replace(HIDDEN, "x")
-    return word if quoting.quote(plain) == plain else quoting.quote(word)
+    return quoting.join(rendered_words(request, secrets=False))
 
 
 def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
@@ -73,18 +67,24 @@ def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]
     verb = verb_of(request)
     where = ("-H", f"{_SSH}{request.node}") if request.node else ()
     words = ["docker", *where, *verb.typed.split()]
+    entrypoint = request.options.text("entrypoint")
     for name, values in request.options.items:
         flag = verb.table[name]
         for value in values:
             if flag.is_bool:
                 words.append(f"--{name}" if value == "true" else f"--{name}={value}")
             else:
-                words += [f"--{name}", value if secrets else without_secret(value, flag)]
+                words += [f"--{name}", value if secrets else without_secret(value, flag, entrypoint)]
     arguments = request.arguments
     behind = arguments[:1] if not verb.interspersed else arguments
     if any(len(argument) > 1 and argument.startswith("-") for argument in behind):
         words.append("--")
-    return (*words, *(arguments if secrets else redacted_words(arguments)))
+    if not secrets:  # the image stands between an entrypoint and its arguments
+        arguments = (
+            *redacted_words(arguments[:1]),
+            *redacted_words(arguments[1:], (*arguments[:1], *entrypoint.split())),
+        )
+    return (*words, *arguments)
 
 
 def _parse(words: tuple[Word, ...], around: Surroundings | None) -> Request | tuple[FlagError, ...]:

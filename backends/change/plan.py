@@ -264,5 +264,5 @@ def _left_out(request: Request) -> Iterator[Diagnostic]:
     table = verb_of(request).table
     values = [(name, value, table[name]) for name, texts in request.options.items for value in texts]
     for name, value, flag in (*values, ("args", " ".join(request.arguments), None)):
-        if lacks_secret(value, flag):
+        if lacks_secret(value, flag, request.options.text("entrypoint")):
             yield Diagnostic("The secret was left out: type it in place of ***.", name, Severity.ERROR)

@@ -136,6 +136,10 @@ class SpecChange:
         """Path that reads it."""
         return f"{self.place}{query(insertDefaults='false') if self.kind == 'service' else ''}"
 
+    def result_of(self, write: ApiCall) -> Json:
+        """The spec that the engine stores for a write."""
+        return self.previous if "rollback" in write.parsed.params else self.after
+
 
 @dataclass(frozen=True, slots=True)
 class Compiled:
@@ -152,6 +156,10 @@ class Compiled:
     """IDs of services that need no write. They have to converge all the same."""
     ignored: tuple[str, ...] = ()
     """Existing objects to which Docker does not apply the requested settings: ``network shop_back``."""
+
+    def target_of(self, write: ApiCall) -> SpecChange | None:
+        """The object whose spec a write replaces."""
+        return next((target for target in self.targets if write.path.startswith(f"{target.place}/update")), None)
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:

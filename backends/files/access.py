@@ -21,7 +21,7 @@ from backends import quoting
 from backends.api import Cluster, Engine, ExecRequest, PathStat
 from backends.engine.exec import CHUNK, HijackedExec
 from backends.engine.paths import segment
-from backends.errors import BackendError, Disconnected, NotFound
+from backends.errors import BackendError, Disconnected, NotFound, TimedOut
 from backends.model import Container, ContainerMount
 
 _T = TypeVar("_T")
@@ -30,6 +30,8 @@ GENERATED = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 _BUILT_IN = {"/": "root", "/dev": "tmpfs", "/proc": "kernel", "/sys": "kernel", **dict.fromkeys(GENERATED, "generated")}
 #: Root, then the container's own user: without capabilities root cannot read that user's files.
 _USERS = ("0", "")
+#: Limits in bytes and seconds for a program of the image, which may be anything. One that is fed has no time limit.
+_MAX_OUTPUT, _RUN_TIMEOUT = 16 << 20, 30.0
 #: Runs its arguments after expanding their octal escapes: JSON carries only UTF-8.
 _UNESCAPE = 'for word; do shift; set -- "$@" "$(printf %b "$word")"; done; exec "$@"'
 
@@ -197,12 +199,18 @@ class ContainerFiles:
         if not self.running:
             return 126, b"", ""
         session = await self._start(command, user, stdin=stdin is not None)
-        outputs = {"stdout": bytearray(), "stderr": bytearray()}
+        outputs, program = {"stdout": bytearray(), "stderr": bytearray()}, command[0]
         feeding = asyncio.ensure_future(_feed(session, stdin)) if stdin is not None else None
         try:
-            while (part := await session.read_stream())[1]:
-                outputs[part[0]] += part[1]
-            return await session.wait(), bytes(outputs["stdout"]), outputs["stderr"].decode("utf-8", "replace").strip()
+            async with asyncio.timeout(_RUN_TIMEOUT if stdin is None else None):
+                while (part := await session.read_stream())[1]:
+                    outputs[part[0]] += part[1]
+                    if sum(map(len, outputs.values())) > _MAX_OUTPUT:
+                        raise BackendError(f"{program} in the container wrote more than {_MAX_OUTPUT >> 20} MiB.")
+                code = await session.wait()
+            return code, bytes(outputs["stdout"]), outputs["stderr"].decode("utf-8", "replace").strip()
+        except TimeoutError as error:
+            raise TimedOut(f"{program} in the container did not end within {_RUN_TIMEOUT:g} s.") from error
         finally:
             if feeding is not None:
                 feeding.cancel()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Coroutine
 from typing import TypeVar
 from uuid import uuid4
@@ -63,4 +64,5 @@ async def noted(changer: Changer, container: Container, line: str, work: Corouti
         ending, said = Ending.REFUSED, str(error)
         raise
     finally:
-        changer.journal.append(entry.ended(ending, said, changer.now() - began))
+        with contextlib.suppress(OSError):  # a full disk must not hide what became of the file
+            changer.journal.append(entry.ended(ending, said, changer.now() - began))

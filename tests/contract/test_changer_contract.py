@@ -239,6 +239,20 @@ async def test_what_somebody_else_changed_is_sent_together_after_it_was_seen(des
     assert desk.spec("webapp1")["Labels"].items() >= {"mine": "1", "theirs": "2"}.items()
 
 
+async def test_a_conflict_among_several_services_offers_no_retry_of_one(desk: Desk) -> None:
+    prepared = await desk.prepare("docker service scale -d webapp1=4 mysql=2")
+    await desk.do("docker service update -d --label-add x=1 webapp1")
+    outcome = await desk.changer.take(prepared)
+    assert (outcome.state, outcome.retry) == (OutcomeState.CONFLICT, None)
+
+
+async def test_force_does_not_remove_what_was_missing_in_the_plan(desk: Desk) -> None:
+    prepared = await desk.prepare("docker rm -f later")
+    await desk.do("docker run -d --name later nginx:1.27")
+    assert (await desk.changer.take(prepared)).state is OutcomeState.DONE
+    assert "later" in {container.name for container in await desk.cluster.engine.list(Kind.CONTAINER)}
+
+
 async def test_a_read_only_session_refuses_what_changes_something(desk: Desk) -> None:
     # GIVEN a session that may only look
     desk.changer = replace(desk.changer, readonly=True)

@@ -214,8 +214,8 @@ def _was_ended(task, after):
 
 def _holds_its_slot(task):
     """It has ended, and its restart policy has left it at that."""
-    never = task["Spec"].get("RestartPolicy", {}).get("Condition") == "none"
-    return not is_active(task) and (never or task["Status"]["State"] == "complete")
+    condition, state = task["Spec"].get("RestartPolicy", {}).get("Condition"), task["Status"]["State"]
+    return not is_active(task) and (condition == "none" or (condition, state) == ("on-failure", "complete"))
 
 
 def _slot(task):

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.differential.compare import rejection_loops
-from tests.differential.inventory import Inventory
+from tests.differential.compare import mismatches, rejection_loops
+from tests.differential.inventory import TASK_LABEL, Inventory
 
 
 @pytest.mark.parametrize(("desired", "busy"), [("ready", True), ("running", True), ("shutdown", False)])
@@ -23,3 +23,15 @@ def test_a_one_shot_task_is_unsettled_while_it_runs(arguments, busy):
     spec = {"ContainerSpec": {"Args": arguments}}
     task = {"ServiceID": "s", "DesiredState": "running", "Status": {"State": "running"}, "Spec": spec}
     assert bool(Inventory(tasks={"t": task}).unsettled()) is busy
+
+
+@pytest.mark.parametrize(("condition", "lost"), [("on-failure", True), ("none", True), ("any", False)])
+def test_a_new_task_releases_the_volume_of_a_completed_one_only_if_that_held_its_slot(condition, lost):
+    # With the condition "any" it stopped on a paused node, and its volume was released then.
+    spec = {"RestartPolicy": {"Condition": condition}}
+    old = {"ID": "old", "ServiceID": "s", "NodeID": "n", "CreatedAt": "1", "DesiredState": "shutdown", "Spec": spec}
+    old["Status"] = {"State": "complete"}
+    container = {"Name": "c", "State": "exited", "Labels": {TASK_LABEL: "old"}, "Mounts": {"a" * 64: "/data"}}
+    before = Inventory(tasks={"old": old}, containers={("n", "c"): container})
+    after = Inventory(tasks={"old": old, "new": old | {"ID": "new"}}, containers=before.containers)
+    assert bool(mismatches([], before, after)) is lost

@@ -28,7 +28,7 @@ async def test_the_command_of_a_service_is_whole_and_has_its_secrets_only_on_req
         hidden = s.app.clipboard
         for part in ("--read-only", "--cap-drop CAP_NET_RAW", "--sysctl net.core.somaxconn=99", "--host db:10.1.1.1"):
             assert part in hidden
-        assert "--env MYSQL_ROOT_PASSWORD=*** --env 'X=`id`'" in hidden
+        assert "--env 'MYSQL_ROOT_PASSWORD=***' --env 'X=`id`'" in hidden
         # WHEN it is described THEN what the command lacks is named
         await s.pilot.press("d")
         await s.see("describe")
@@ -48,7 +48,7 @@ async def test_a_container_is_described_without_its_secrets() -> None:
         await s.line("run --name vault -e API_TOKEN=hunter2 -l db.password=hunter2 nginx:1.27 app --password hunter2")
         await s.until(lambda: s.outcomes == ["done"], "the container")
         await s.pilot.press("slash", *"vault", "enter", "d")
-        await s.see("--env API_TOKEN=***")
+        await s.see("--env 'API_TOKEN=***'")
         assert "hunter2" not in screen_text(s.app)
         await s.pilot.press("ctrl+y")
         await s.until(lambda: s.app.clipboard.count("hunter2") == 3, "the copy")
@@ -65,6 +65,6 @@ async def test_volumes_and_networks_have_their_labels_and_hide_their_secrets(nou
         await s.until(lambda: s.app.clipboard.endswith(" vault"), "the copy")
         assert s.app.clipboard.startswith(f"docker {noun} create --driver {driver} ")
         assert "--label team=shop" in s.app.clipboard
-        assert "--label api_token=***" in s.app.clipboard
+        assert "--label 'api_token=***'" in s.app.clipboard
         await s.pilot.press("ctrl+y")
         await s.until(lambda: "--label api_token=hunter2" in s.app.clipboard, "the copy with secrets")

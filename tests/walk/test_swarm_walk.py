@@ -105,7 +105,7 @@ def test_a_swarm_is_started_here_joined_over_ssh_and_its_token_rotated(plain: La
     # THEN its token is in no journal, and was on no screen
     told = journal(one, state)
     assert not TOKEN.search(told)
-    assert "docker swarm join --token *** --advertise-addr" in told
+    assert "docker swarm join --token '***' --advertise-addr" in told
     assert {json.loads(row)["outcome"] for row in told.splitlines()} >= {"sent", "done"}
     # WHEN the tokens are looked at THEN they are dots, until one is asked for
     line(app, "tokens")

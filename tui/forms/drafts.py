@@ -62,6 +62,7 @@ class StoredDraft:
 def draft_of(form: Form, when: float) -> StoredDraft:
     """Returns the changed values of a form without their secrets."""
     fields, now, saved = all_fields(form.spec), form.values, cleaned(form.saved)
+    entrypoint = " ".join(now.get("entrypoint", ()))
     changed: dict[str, tuple[str, ...]] = {}
     as_before: dict[str, tuple[str, ...]] = {}
     for name in (*saved, *now):
@@ -70,7 +71,7 @@ def draft_of(form: Form, when: float) -> StoredDraft:
             continue
         field = fields.get(name)
         flag = field.flag if field is not None else None
-        changed[name] = tuple(without_secret(text, flag) for text in texts)
+        changed[name] = tuple(without_secret(text, flag, entrypoint) for text in texts)
         pairs = zip(changed[name], texts, strict=True)
         # Two values that only differ in their secrets cannot be told apart.
         same = [one for one, text in pairs if one != text and text in before and changed[name].count(one) == 1]

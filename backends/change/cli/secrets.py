@@ -11,7 +11,7 @@ __all__ = ["HIDDEN", "is_secret_name", "is_whole", "lacks_secret", "redacted_bod
 #: text of a config, which whoever sees the swarm may read.
 _NAMING = ("constraint", "placement-pref", "secret", "config", "text")
 #: Flags whose value is a command line of its own.
-_COMMANDS = ("args", "entrypoint", "health-cmd")
+_COMMANDS = ("entrypoint", "health-cmd")
 
 
 def is_whole(line: str) -> bool:
@@ -19,15 +19,19 @@ def is_whole(line: str) -> bool:
     return HIDDEN not in line
 
 
-def without_secret(value: str, flag: Flag | None) -> str:
-    """Replaces the secrets in a flag's value, or in arguments where ``flag`` is ``None``."""
-    if flag is None or flag.name in _COMMANDS:
+def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
+    """Replaces the secrets in a flag's value, or in arguments where ``flag`` is ``None``. Arguments are read as those
+    of the ``entrypoint``."""
+    if flag is None or flag.name == "args":
+        program = f"{redacted_text(entrypoint)} " if entrypoint else ""
+        return redacted_text(f"{program}{value}").removeprefix(program)
+    if flag.name in _COMMANDS:
         return redacted_text(value)
     if flag.secret:
         return HIDDEN
     return value if flag.name.removesuffix("-add").removesuffix("-rm") in _NAMING else redacted_word(value)
 
 
-def lacks_secret(value: str, flag: Flag | None) -> bool:
+def lacks_secret(value: str, flag: Flag | None, entrypoint: str = "") -> bool:
     """Checks whether a value has ``***`` in place of a secret."""
-    return HIDDEN in value and without_secret(value.replace(HIDDEN, "x"), flag) == value
+    return HIDDEN in value and without_secret(value.replace(HIDDEN, "x"), flag, entrypoint) == value

@@ -19,6 +19,7 @@ from backends.change.spec import as_object
 from backends.change.steps import Compiled
 from backends.change.story import PlanRefusal, Story, Undo
 from backends.model import Node, Snapshot
+from backends.redaction import redacted_word
 from backends.state.wording import listing
 
 
@@ -36,7 +37,9 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             story = replace(story, main=(*story.main, f"{task_summary(counts)}."))
     added, removed = options.values("label-add"), options.values("label-rm")
     if added or removed:
-        lines = [f"Sets label {text}." for text in added] + [f"Removes label {text}." for text in removed]
+        lines = [f"Sets label {redacted_word(text)}." for text in added] + [
+            f"Removes label {text}." for text in removed
+        ]
         summary = task_summary(task_counts(compiled.effects)) if compiled is not None else ""
         if compiled is None:
             lines.append("Tasks whose constraints no longer match move to other nodes.")

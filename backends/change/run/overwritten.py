@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from dataclasses import replace
 
 from backends.change.run.outcome import Outcome
 from backends.change.service.changes import FieldChange, changes, fields
@@ -22,7 +23,10 @@ class OverwriteCheck:
             for step, response in zip(outcome.done, outcome.answers, strict=False)
             if step.path == "/services/create" and (body := step.body)
         ]
-        self._targets: Sequence[SpecChange] = [t for t in (*compiled.changed, *created) if t.kind != "swarm"]
+        written = [
+            replace(t, after=t.result_of(write)) for write in compiled.writes if (t := compiled.target_of(write))
+        ]
+        self._targets = [t for t in (*written, *created) if t.kind != "swarm" and t.before != t.after]
         self._engine, self._snapshot = engine, snapshot
         self._versions = {target.id: target.version for target in self._targets}
 

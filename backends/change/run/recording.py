@@ -115,7 +115,7 @@ class WriteRecorder:
         """Stores how the write can be recognised, before it is sent."""
         self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
         path = write.parsed
-        spec = write.body if target is None else target.previous if "rollback" in path.params else target.after
+        spec = write.body if target is None else target.result_of(write)
         written = fingerprint(path.collection, spec, self._api_version)
         changed = {}
         for at, step in self._previous.items():

@@ -179,8 +179,7 @@ class _Sender:
 
     async def _send_all(self) -> Outcome:
         for number, step in enumerate(self._compiled.writes):
-            target = next((t for t in self._compiled.targets if step.path.startswith(f"{t.place}/update")), None)
-            ended = await self._observed(number, self._with_new_ids(step), target)
+            ended = await self._observed(number, self._with_new_ids(step), self._compiled.target_of(step))
             if ended is not None:
                 return ended
             if step.id_file:
@@ -220,6 +219,9 @@ class _Sender:
 
     async def _one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
         """Sends one write; the outcome where nothing further is to be sent."""
+        if step.effects and all(effect.missing for effect in step.effects):
+            self._found_done(step, None, self._said)  # whatever has that name by now was not in the plan
+            return None
         for _ in range(_TRIES):
             try:
                 answer = await self._call(step)
@@ -306,16 +308,18 @@ class _Sender:
         current = found if isinstance(found, dict) else {}
         version = int(nested(current, "Version", "Index") or 0)
         theirs = current.get("Spec")
-        if theirs == target.after != target.before:
+        if theirs == target.result_of(step) != target.before:
             return None
         both = merge(as_object(target.before), as_object(target.after), as_object(theirs))
         params = {**step.parsed.params, "version": str(version)}
         fresh = replace(step, path=f"{target.place}/update{query(**params)}", body=both)
-        renewed = replace(target, version=version, before=as_object(theirs), after=both)
+        renewed = replace(
+            target, version=version, before=as_object(theirs), after=both, previous=current.get("PreviousSpec")
+        )
         if as_object(target.before) == as_object(theirs):  # a rollout moves the version too
             return fresh, renewed
         sentence = f"{target.name or target.kind} was changed by somebody else meanwhile."
-        if len(self._compiled.writes) > 1 and len(self._request.arguments) == 1:
+        if len(self._compiled.writes) > 1:
             done = f"{len(self._done)} of {len(self._compiled.writes)} done; then: " if self._done else ""
             hint = "Do it again: the plan shows what is left, and what would be lost."
             return self._outcome(OutcomeState.CONFLICT, f"{done}{sentence}", hint=hint)

@@ -101,7 +101,7 @@ async def _look(step: ApiCall, target: SpecChange | None, engine: Lookup) -> Wri
     if action == "remove":
         return WriteResult.DONE if await _there(collection, step.parsed.name, engine) is None else WriteResult.NOT_YET
     if target is not None:
-        return await _replaced(target, engine)
+        return await _replaced(target, target.result_of(step), engine)
     body = as_object(step.body)
     name = str(body.get("Name", ""))
     if action != "create" or not name:
@@ -132,10 +132,10 @@ async def _service(name: str, body: dict[str, Any], engine: Lookup) -> WriteResu
     return WriteResult.UNSURE if missing else WriteResult.DONE
 
 
-async def _replaced(target: SpecChange, engine: Lookup) -> WriteResult:
+async def _replaced(target: SpecChange, wanted: Json, engine: Lookup) -> WriteResult:
     found = as_object(await engine.call("GET", target.path))
     spec = found.get("Spec")
     # A rollout, or a node that goes, moves the version as well.
-    if nested(found, "Version", "Index") == target.version or spec == target.before != target.after:
+    if nested(found, "Version", "Index") == target.version or spec == target.before != wanted:
         return WriteResult.NOT_YET
-    return WriteResult.DONE if spec == target.after else WriteResult.UNSURE
+    return WriteResult.DONE if spec == wanted else WriteResult.UNSURE

@@ -6,8 +6,8 @@ template or its endpoint spec differs; where only the placement differs, those s
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
@@ -104,6 +104,8 @@ class FieldChange:
     """``None`` where it is new."""
     after: Any
     """``None`` where it goes."""
+    entrypoints: Sequence[str] = field(default=(), compare=False, repr=False)
+    """The commands of both specs, by which passwords among the arguments are recognized."""
 
     @property
     def effect(self) -> Effect:
@@ -124,7 +126,10 @@ def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
     """Compares two specs. The order is that of their values."""
     old, new = fields(before), fields(after)
     paths = dict.fromkeys((*old, *new))
-    return tuple(FieldChange(path, old.get(path), new.get(path)) for path in paths if old.get(path) != new.get(path))
+    entrypoints = [word for spec in (old, new) for word in spec.get((*CONTAINER, "Command"), ())]
+    return tuple(
+        FieldChange(path, old.get(path), new.get(path), entrypoints) for path in paths if old.get(path) != new.get(path)
+    )
 
 
 def restarts(found: Iterable[FieldChange]) -> Effect:
@@ -255,7 +260,9 @@ def _both_shown(change: FieldChange) -> tuple[str, str]:
     if path[2:3] in (("Secrets",), ("Configs",)):
         return _referred(change.before), _referred(change.after)
     if path[-1] in ("Args", "Command", "Test"):
-        old, new = (" ".join(redacted_words(value or ())) for value in values)
+        old, new = (
+            " ".join(redacted_words(value or (), change.entrypoints if path[-1] == "Args" else ())) for value in values
+        )
     else:
         old, new = (redacted_value(path[-1], text) if text else "" for text in change.values)
     return old, new

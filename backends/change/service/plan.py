@@ -177,11 +177,12 @@ def _foreseen(request: ServiceUpdate, service: Service | None, snapshot: Snapsho
     """The plan as far as the flags tell it before the service's spec is read."""
     options, name = request.options, request.name
     what: list[str] = []
+    entrypoint = options.text("entrypoint") or " ".join(service.command if service is not None else ())
     if "image" in options:
         image = options.text("image")
         what.append(f"image {image_change(service.image, image) if service is not None else image}")
     what += [
-        f"{n} {without_secret(text, request.flags[n])}".strip()
+        f"{n} {without_secret(text, request.flags[n], entrypoint)}".strip()
         for n, texts in options.items
         for text in texts
         if n not in _SAID

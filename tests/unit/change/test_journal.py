@@ -64,7 +64,7 @@ def test_tokens_and_data_are_left_out_of_requests() -> None:
     # and the join line has none of them either
     request = parse_line("docker swarm join --token SWMTKN-1-aaa mgr:2377")
     assert isinstance(request, Request)
-    assert redacted_line(request) == f"docker swarm join --token {HIDDEN} mgr:2377"
+    assert redacted_line(request) == f"docker swarm join --token '{HIDDEN}' mgr:2377"
 
 
 def test_the_journal_is_for_our_eyes_only(tmp_path: Path) -> None:
@@ -230,7 +230,7 @@ async def test_what_is_done_is_written_down(tmp_path: Path) -> None:
     # THEN the journal has its line, context, time and outcome
     assert outcome.state is OutcomeState.DONE
     (entry,) = journal.tail()
-    line = f"docker service create --name new --env KEY={HIDDEN} nginx"
+    line = f"docker service create --name new --env 'KEY={HIDDEN}' nginx"
     assert (entry.time, entry.context, entry.line) == (1000.0, "prod", line)
     # a new service was taken; nobody has watched here whether it runs
     assert (entry.outcome, entry.detail) == (Ending.TAKEN, "Done.")

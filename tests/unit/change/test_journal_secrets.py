@@ -1,4 +1,4 @@
-"""No field of a journal entry, and no request that is printed, holds a secret of the command."""
+"""No field of a journal entry, and nothing that a plan prints, holds a secret of the command."""
 
 from __future__ import annotations
 
@@ -6,14 +6,17 @@ import json
 from dataclasses import asdict
 
 from backends.change.cli.surroundings import Surroundings
-from backends.change.line import parse_line
+from backends.change.line import parse_line, redacted_line
+from backends.change.plan import preview
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Journal
+from backends.change.service.changes import changed_values, changes
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.fake import FakeServer
+from backends.model import EMPTY
 from backends.transport.base import transport_for
 
 LINES = (
@@ -26,9 +29,29 @@ LINES = (
     "service update --mount-add 'target=/v,source=v,\"volume-opt=o=username=u,password=LEAK\"' webapp1",
     "volume create -o type=cifs -o o=username=u,password=LEAK -o device=//h/s j",
     "network create --label api.token=LEAK --opt secret=LEAK j",
-    "node update --label-add api.token=LEAK worker-1",
+    "node update --label-add api.token=LEAK --label-add 'db.password=a LEAK' worker-1",
+    "service create --name j --entrypoint mysqldump nginx:1.27 -uroot -pLEAK db",
+    "service update --entrypoint redis-cli --args '-a LEAK ping' webapp1",
+    "run --entrypoint redis-cli nginx:1.27 -a LEAK ping",
+    "swarm update --external-ca protocol=cfssl,url=https://u:LEAK@h",
     "run -e 'TOKEN=LEAK LEAK' --log-opt splunk-token=LEAK nginx:1.27 app --password 'LEAK LEAK'",
 )
+
+
+def test_a_line_whose_password_was_hidden_is_not_sent() -> None:
+    line = redacted_line(parse_line("run --entrypoint redis-cli nginx:1.27 -a LEAK ping"))
+    assert line.endswith("-a '***' ping")  # a shell would expand it without the quotes
+    assert [error.sentence for error in preview(parse_line(line), EMPTY).errors] == [
+        "The secret was left out: type it in place of ***."
+    ]
+
+
+def test_old_arguments_are_hidden_by_the_stored_entrypoint() -> None:
+    specs = (
+        {"TaskTemplate": {"ContainerSpec": {"Command": ["redis-cli"], "Args": ["-a", "LEAK", last]}}} for last in "ab"
+    )
+    (changed,) = changed_values(changes(*specs), {})
+    assert changed.sentence.endswith("-a *** a → -a *** b.")
 
 
 async def test_entries_and_requests_have_no_secrets() -> None:
@@ -43,7 +66,12 @@ async def test_entries_and_requests_have_no_secrets() -> None:
                 assert isinstance(request, Request), request
                 prepared = await changer.prepare(request, Surroundings(environ={}), meant=())
                 assert isinstance(prepared, Prepared), prepared
-                fields = {**asdict(prepared.entry), "requests": [step.as_json() for step in prepared.plan.steps]}
+                plan = prepared.plan
+                fields = {
+                    **asdict(prepared.entry),
+                    "requests": plan.requests,
+                    "plan": (plan.lines, plan.facts, plan.warned),
+                }
                 leaks += [(name, value) for name, value in fields.items() if "LEAK" in json.dumps(value)]
             assert leaks == []
         finally:

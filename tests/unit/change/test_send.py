@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -10,11 +11,13 @@ import pytest
 from backends.api import Json
 from backends.change.run.engine_words import explained
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.send import look_again, send
 from backends.change.service.merge import merge
 from backends.change.spec import as_object
 from backends.engine.answers import refusal
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly, TimedOut
+from backends.model import EMPTY, Service
 from tests.unit.change.scripted import BEFORE, OUT_OF_SEQUENCE, NoWait, Scripted, compiled_line
 
 
@@ -178,6 +181,32 @@ async def test_a_create_whose_answer_was_lost_is_found_done(lost: BackendError) 
     # THEN it is done, and was sent once
     assert outcome.state is OutcomeState.DONE
     assert len(engine.sent) == 1
+
+
+@pytest.mark.parametrize("error", [Disconnected("The connection ended."), OUT_OF_SEQUENCE])
+@pytest.mark.parametrize("arrived", [True, False])
+async def test_a_rollback_is_done_only_with_the_previous_spec(error, arrived) -> None:
+    # GIVEN a rollout that moves the version, whether or not the rollback arrives
+    previous = {**BEFORE, "Labels": {"old": "1"}}
+    service = {"ID": "abc", "Version": {"Index": 1}, "Spec": BEFORE, "PreviousSpec": previous}
+    engine = Scripted(*[error] * 4)
+    engine.reads["/services/"] = service
+    compiled = await compiled_line("service rollback web", engine)
+    engine.reads["/services/"] = service | {"Version": {"Index": 2}, "Spec": previous if arrived else BEFORE}
+    assert ((await send(compiled, engine, clock=NoWait())).state is OutcomeState.DONE) is arrived
+
+
+async def test_a_rollback_that_is_overwritten_says_so() -> None:
+    previous, theirs = ({**BEFORE, "Labels": {"owner": name}} for name in ("old", "theirs"))
+    engine = Scripted()
+    engine.reads["/services/"] = {"ID": "abc", "Version": {"Index": 1}, "Spec": BEFORE, "PreviousSpec": previous}
+    compiled = await compiled_line("service rollback web", engine)
+    snapshot = replace(EMPTY, services={"abc": Service(id="abc", name="web")})
+    check = OverwriteCheck(compiled, await send(compiled, engine), engine, lambda: snapshot)
+    engine.reads["/services/"] = {"Spec": previous, "PreviousSpec": BEFORE}
+    assert await check.message(final=True) == ""
+    engine.reads["/services/"] = {"Spec": theirs, "PreviousSpec": previous}
+    assert "overwrote: label owner" in await check.message(final=True)
 
 
 RPC = "rpc error: code = "

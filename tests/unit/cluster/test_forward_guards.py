@@ -7,6 +7,7 @@ import contextlib
 import os
 import socket
 from collections.abc import AsyncIterator, Iterator
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -15,7 +16,7 @@ from backends import peers
 from backends.errors import TimedOut, Unreachable
 from backends.fake import FakeServer
 from backends.forwards import Dialer, Forward, Forwards, PortsSwapped
-from backends.model import Container, Kind
+from backends.model import EMPTY, Container, Kind
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.forwarding import explicit_ports
 
@@ -126,6 +127,15 @@ async def test_opening_connects_nowhere_and_finds_swapped_ports(monkeypatch: pyt
         assert swapped.value.hint.endswith("--port 8080 --local 9000")
         with pytest.raises(Unreachable, match=r"listens on TCP port 9000\.$"):
             await forwards.add(box.key, "toolbox", 9000, 9001)
+
+
+async def test_the_old_address_of_a_restarted_container_is_not_dialled(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Dialer, "_by", AsyncMock(side_effect=lambda way: way.address))
+    monkeypatch.setattr(Dialer, "_addresses", AsyncMock(side_effect=[["old"], ["new"]]))
+    cluster = Mock(snapshot=EMPTY)
+    cluster.inspect = AsyncMock(side_effect=[{"State": {"Running": True, "Pid": pid}} for pid in (5, 5, 6)])
+    dialer = Dialer(cluster, Container(id="db"), 5432)
+    assert [await dialer.dial() for _ in range(3)] == ["old", "old", "new"]
 
 
 @pytest.mark.parametrize(("pause", "error"), [(0, "wrote more than 4 MiB"), (60, "did not end within")])

@@ -10,18 +10,21 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from backends.change.run.journal import Journal
 from backends.cluster import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.exec import HijackedExec
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly
 from backends.fake import FakeServer
 from backends.fake.shell.commands import ShellState
 from backends.files.access import ContainerFiles
 from backends.files.copying import absolute, copy_in
 from backends.files.editing import read_content, write_content
+from backends.files.folder import list_folder
 from backends.files.tree import Progress
 from backends.files.writing import Declined
 from backends.model import Kind
@@ -229,6 +232,32 @@ async def test_production_overwrites_local_files_only_with_the_name(tmp_path: Pa
         assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"hostname": "precious"}
         await cp.run(connection, replace(given, confirm="toolbox"))
         assert (tmp_path / "hostname").read_bytes() == await text_of(connection, "toolbox", "/etc/hostname")
+
+
+async def test_a_copy_is_done_although_its_end_cannot_be_journaled(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "f").write_text("new")
+    monkeypatch.setattr(Journal, "append", Mock(side_effect=[None, OSError("No space left on device")]))
+    async with connected() as connection:
+        assert await cp.run(connection, Arguments("cp", words=(str(tmp_path / "f"), "toolbox:/tmp"))) == 0
+    assert Journal.append.call_count == 2
+
+
+@pytest.mark.parametrize(("pause", "error"), [(0, "wrote more than 16 MiB"), (60, "did not end within")])
+async def test_programs_of_the_image_are_limited(monkeypatch: pytest.MonkeyPatch, pause: int, error: str) -> None:
+    async def read_stream(_: object) -> tuple[str, bytes]:
+        await asyncio.sleep(pause)
+        return "stdout", bytes(1 << 20)
+
+    monkeypatch.setattr(HijackedExec, "read_stream", read_stream)
+    monkeypatch.setattr("backends.files.access._RUN_TIMEOUT", 0.05 if pause else 60)
+    async with connected() as connection:
+        box = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
+        with pytest.raises(BackendError, match=error):
+            await (await ContainerFiles.open(connection.cluster, box)).run("find", "/")
+        # THEN a folder is still listed, from its archive
+        assert "passwd" in {entry.name for entry in (await list_folder(connection.cluster, box, "/etc")).entries}
 
 
 async def test_a_readonly_session_copies_out_only(tmp_path: Path) -> None:

@@ -94,7 +94,7 @@ async def test_a_machine_is_looked_at_joined_and_ready(tmp_path: Path) -> None:
         assert row.progress.sentence.startswith("worker-6 is ready as a worker, in ")
         # and the journal has the line with its outcome, without the token
         assert [entry.outcome for entry in s.journal.tail()] == ["done"]
-        assert "--token ***" in s.journal.tail()[0].line
+        assert "--token '***'" in s.journal.tail()[0].line
         assert s.journal.tail()[0].context == "lab, root@10.20.1.26"
         assert s.journal.path is not None
         assert tokens_in(s.journal.path, s.server) == []
@@ -250,7 +250,7 @@ def test_a_progress_is_told_without_its_token() -> None:
 
     request = join_request("10.0.0.1:2377", "SWMTKN-1-secret", "10.0.0.9")
     assert request.options.text("token") == "SWMTKN-1-secret"
-    assert redacted_line(request) == "docker swarm join --token *** --advertise-addr 10.0.0.9 10.0.0.1:2377"
+    assert redacted_line(request) == "docker swarm join --token '***' --advertise-addr 10.0.0.9 10.0.0.1:2377"
 
 
 async def test_nothing_is_told_of_a_swarm_without_tokens() -> None:
