@@ -175,6 +175,8 @@ class PathStat(Struct, frozen=True):
     """Time of its last change, as the engine writes it: another one tells that somebody changed it."""
     is_special: bool = False
     """True for a device, pipe or socket."""
+    mode: int = 0
+    """Permission bits, without setuid, setgid and sticky."""
 
 
 class Engine(Protocol):

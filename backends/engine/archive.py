@@ -111,6 +111,7 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
             target=str(told.get("linkTarget") or "") if mode & _GO_LINK else "",
             changed=str(told.get("mtime") or ""),
             is_special=bool(mode & _GO_SPECIAL),
+            mode=mode & 0o777,
         )
 
     try:

@@ -153,7 +153,8 @@ class ContainerFiles:
                     if stat.S_ISLNK(mode):
                         _, output, _ = await self.run("readlink", "-f", path, user=user)
                         return PathStat(target=output.decode("utf-8", "surrogateescape").removesuffix("\n") or path)
-                    return PathStat(size, stat.S_ISDIR(mode), is_special=not (stat.S_ISDIR(mode) or stat.S_ISREG(mode)))
+                    special = not (stat.S_ISDIR(mode) or stat.S_ISREG(mode))
+                    return PathStat(size, stat.S_ISDIR(mode), is_special=special, mode=mode & 0o777)
         raise self.hidden_error(path, reason=_failure("stat", code, errors))
 
     async def read(self, path: str, consume: Callable[[BinaryIO], _T]) -> _T:

@@ -12,7 +12,8 @@ from backends.api import Cluster
 from backends.errors import BackendError, NotFound
 from backends.files.access import ContainerFiles, is_below
 from backends.files.editing import read_file
-from backends.files.tree import FOLDER, SPECIAL, Item, Progress, StagedCopy, place_for, scan
+from backends.files.permissions import describe_changes
+from backends.files.tree import FOLDER, SPECIAL, Item, Progress, StagedCopy, permissions_of, place_for, scan
 from backends.files.writing import Confirm, Overwrite, check_writable, finish, kind_at, local_failure, put, refuse_risk
 from backends.model import Container
 
@@ -58,6 +59,8 @@ async def copy_out(
     contents = _means_contents(source) or not name  # the root has no name, however it is spelled
     try:
         place = place_for(name, target, is_folder=entry.is_folder, contents=contents)
+        if await asyncio.to_thread(place.is_file):
+            await confirm(await asyncio.to_thread(_overwrite_of, place, entry.mode))
         await _download(files, path, place, progress, confirm, merge=contents and place.is_dir())
     except OSError as error:
         raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
@@ -67,17 +70,21 @@ async def copy_out(
     return place
 
 
+def _overwrite_of(file: Path, mode: int) -> Overwrite:
+    old = permissions_of(file)
+    change = (str(file), old, old._replace(uid=os.geteuid(), mode=mode))
+    return Overwrite((str(file),), permissions=describe_changes([change], done=False), local=True)
+
+
 async def _download(
     files: ContainerFiles, path: str, place: Path, progress: Progress, confirm: Confirm, *, merge: bool
 ) -> None:
-    """Asks about a single file before the transfer. What a merge replaces is known only afterwards."""
-    if await asyncio.to_thread(place.is_file):
-        await confirm(Overwrite((str(place),), local=True))
+    """Asks after the transfer what a merge may replace: only then is that known."""
     copy = StagedCopy(place, progress, merge=merge)
     try:
         replaced = await files.read(path, copy.unpack)
         if merge and replaced:
-            await confirm(Overwrite(replaced, local=True))
+            await confirm(Overwrite(replaced, permissions=await asyncio.to_thread(copy.permission_changes), local=True))
         await finish(asyncio.to_thread(copy.commit))
     finally:
         await finish(asyncio.to_thread(copy.discard))

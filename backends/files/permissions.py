@@ -3,18 +3,25 @@
 from __future__ import annotations
 
 import stat
-import tarfile
 from collections.abc import Iterable
+from typing import NamedTuple
 
-from backends.files.folder import Entry
 from backends.state.wording import listing, plural
 
 #: Different changes that are spelled out; the files of further ones are counted.
 _MAX_GROUPS = 3
 
 
-def describe_changes(files: Iterable[tuple[str, Entry | None, tarfile.TarInfo]], done: bool) -> str:
-    """Takes (path, old file, new header); files with the same change share a sentence. Empty where nothing changes."""
+class Permissions(NamedTuple):
+    """Owner and mode of a file."""
+
+    uid: int
+    gid: int
+    mode: int
+
+
+def describe_changes(files: Iterable[tuple[str, Permissions | None, Permissions]], done: bool) -> str:
+    """Takes (path, old file, new file); files with the same change share a sentence. Empty where nothing changes."""
     groups: dict[str, list[str]] = {}
     for path, old, new in files:
         if change := _change(old, new):
@@ -31,7 +38,7 @@ def _verb(count: int, done: bool) -> str:
     return "will have" if not done else "now has" if count == 1 else "now have"
 
 
-def _change(old: Entry | None, new: tarfile.TarInfo) -> str:
+def _change(old: Permissions | None, new: Permissions) -> str:
     owner, mode = f"{new.uid}:{new.gid}", f"{stat.S_IMODE(new.mode):04o}"
     if old is None:
         return f"owner {owner} and mode {mode} (the old ones could not be read)"

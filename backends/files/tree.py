@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import IO, BinaryIO, Self, TypeVar, cast
 
 from backends.errors import BackendError, Conflict, NotFound
+from backends.files.permissions import Permissions, describe_changes
 
 _T = TypeVar("_T")
 #: Bytes that are copied at once.
@@ -179,6 +180,12 @@ def _follow(path: Path) -> Path:
     raise BackendError(f"{path} is a loop of links.")
 
 
+def permissions_of(path: Path) -> Permissions:
+    """Reads the owner and mode of a local file. Raises ``OSError``."""
+    status = path.lstat()
+    return Permissions(status.st_uid, status.st_gid, status.st_mode)
+
+
 def _kind_at(path: Path) -> str:
     try:
         return kind_of(path.lstat().st_mode)
@@ -231,6 +238,12 @@ class StagedCopy:
             raise BackendError("There is nothing in it that can be copied.")
         return tuple(str(path) for _, path in _moves(self._part, self._target, merge=self._merge) if path.exists())
 
+    def permission_changes(self, *, done: bool = False) -> str:
+        """Says which of the replaced files get another owner or mode."""
+        moves = _moves(self._part, self._target, merge=self._merge)
+        files = [(str(path), permissions_of(path), permissions_of(part)) for part, path in moves if path.exists()]
+        return describe_changes(files, done)
+
     def commit(self) -> None:
         """Checks the target again, since a question may have been open, and puts the copy in place. Raises
         ``BackendError`` and ``OSError``."""
@@ -241,7 +254,9 @@ class StagedCopy:
         # Folders get their modes last: one that is read-only could be neither moved nor removed.
         modes = {self._target / path.relative_to(self._part): member for path, member in self._folders.items()}
         modes = {path: member for path, member in modes.items() if not os.path.lexists(path)}
+        warning = self.permission_changes(done=True)
         _move(moves)
+        self._progress.warning = warning
         self._progress.left_out += self._left_out
         for path in sorted(modes, reverse=True):
             with contextlib.suppress(OSError):

@@ -26,7 +26,7 @@ from backends.api import PathStat
 from backends.errors import ApiError, BackendError, NotFound
 from backends.files.access import ContainerFiles
 from backends.files.folder import Entry, entries_in, entry_of
-from backends.files.permissions import describe_changes
+from backends.files.permissions import Permissions, describe_changes
 from backends.files.tree import (
     FILE,
     FOLDER,
@@ -170,7 +170,11 @@ class _Upload:
         self._progress.warning = f"{self._permissions(done=True)} {await self._clean_up()}".strip()
 
     def _permissions(self, *, done: bool) -> str:
-        return describe_changes([(path, old, self._items[path].header) for path, old in self._replaced.items()], done)
+        def of(file: Entry | tarfile.TarInfo) -> Permissions:
+            return Permissions(file.uid, file.gid, file.mode)
+
+        files = [(path, of(old) if old else None, of(self._items[path].header)) for path, old in self._replaced.items()]
+        return describe_changes(files, done)
 
     async def _read_entry(self, path: str) -> Entry | None:
         """Reads the tar header of a file: the engine's stat has no owner."""
@@ -269,7 +273,10 @@ class _Upload:
                 files.container.id, self._base, lambda out: pack(out, entries, self._progress)
             )
         except ApiError as error:
-            raise _explained(files, self._base, error) from error
+            # Each file system has its own staging folder, and the engine names the file that it could not write.
+            named = [stage for stage in self._stages if posixpath.relpath(stage, self._base) in error.original]
+            folder = posixpath.dirname(max(named, key=len)) if named else self._base
+            raise _explained(files, folder, error) from error
 
     async def _stage(self) -> None:
         self._stages = {self._stage_of(path) for path in self._paths}

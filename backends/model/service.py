@@ -140,6 +140,10 @@ class Service(Value, frozen=True, kw_only=True):
     user: str = ""
     workdir: str = ""
     hostname: str = ""
+    read_only: bool = False
+    init: bool = False
+    cap_add: tuple[str, ...] = ()
+    cap_drop: tuple[str, ...] = ()
     mounts: tuple[MountSpec, ...] = ()
     configs: tuple[tuple[str, str], ...] = ()
     """(config name, path in the container)."""

@@ -66,6 +66,10 @@ class ContainerSpec(Wire):
     Env: StrList = None
     Dir: str = ""
     User: str = ""
+    ReadOnly: bool = False
+    Init: bool | None = None
+    CapabilityAdd: StrList = None
+    CapabilityDrop: StrList = None
     Mounts: list[MountWire] | None = None
     Configs: list[ConfigRefWire] | None = None
     Secrets: list[SecretRefWire] | None = None

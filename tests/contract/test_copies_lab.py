@@ -178,6 +178,14 @@ async def test_the_old_file_survives_a_full_disk_and_nothing_is_left(bench: Benc
     bench.sh(f"rm -r /data/{name}")
 
 
+async def test_a_merge_names_the_mount_that_is_full(bench: Bench, tmp_path: Path) -> None:
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/big").write_bytes(b"x" * 3_000_000)
+    (tmp_path / "small").write_text("fits")
+    with pytest.raises(BackendError, match=r"^The disk below /data is full"):
+        await bench.cp(f"{tmp_path}/.", "copy-box:/")
+
+
 @pytest.mark.parametrize("name", ["hardened", "stopped"])
 async def test_copied_files_keep_their_owner_as_with_docker_cp(bench: Bench, tmp_path: Path, name: str) -> None:
     # GIVEN a private file, folder and link of the container's user, whose folder there has another owner

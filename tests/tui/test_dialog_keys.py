@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import importlib
 import pkgutil
 import string
@@ -17,7 +18,7 @@ import tui.screens
 from backends.change.cli.flag_error import FilePlace, FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.change.run.changer import Prepared
+from backends.change.run.changer import Changer, Prepared
 from backends.files.writing import Overwrite
 from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
@@ -160,6 +161,27 @@ async def test_the_stop_key_pressed_twice_stops_no_container() -> None:
         assert s.outcomes == ["done"]
         await s.pilot.press("y")
         await s.see("habit stopped")
+
+
+async def test_a_key_pressed_again_during_planning_asks_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with stage("containers") as s:
+        await s.line("docker run -d --name habit nginx:1.27")
+        await s.until(lambda: s.outcomes == ["done"], "the container")
+        await s.line("containers habit")
+        await s.see("▌ habit")
+        release, prepare, calls = asyncio.Event(), Changer.prepare, []
+
+        async def slowly(*arguments: Any, **more: Any) -> Any:
+            calls.append(arguments)
+            await release.wait()
+            return await prepare(*arguments, **more)
+
+        monkeypatch.setattr(Changer, "prepare", slowly)
+        await s.pilot.press("s", "s")
+        await s.see("asking the engine for habit")
+        release.set()
+        await s.see("Stop habit on manager-1?")
+        assert len(calls) == 1
 
 
 async def test_y_is_a_letter_where_a_name_must_be_typed() -> None:

@@ -43,6 +43,15 @@ async def test_the_command_of_a_service_is_whole_and_has_its_secrets_only_on_req
         assert "MYSQL_ROOT_PASSWORD=hunter 2" in shlex.split(s.app.clipboard)
 
 
+async def test_a_service_is_described_with_its_hardening() -> None:
+    async with stage() as s:
+        await s.line("docker service create -d --name vault --read-only --cap-drop ALL nginx:1.27")
+        await s.until(lambda: s.outcomes == ["done"], "the service")
+        await s.pilot.press("slash", *"vault", "enter", "d")
+        await s.see("read only root")
+        await s.see(" -ALL")
+
+
 async def test_a_container_is_described_without_its_secrets() -> None:
     async with stage("containers") as s:
         await s.line("run --name vault -e API_TOKEN=hunter2 -l db.password=hunter2 nginx:1.27 app --password hunter2")

@@ -12,7 +12,7 @@ from tui.details.command import check_line
 from tui.details.errors import error_text
 from tui.details.load import load_block, load_row
 from tui.details.machines.reach import reached_line
-from tui.details.phrases import amounts, mount_line
+from tui.details.phrases import amounts, capabilities, mount_line
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
 from tui.details.task import meaning
 from tui.look.symbols import judged, state, sym
@@ -226,7 +226,7 @@ def _runs_with(sheet: Sheet, container: Container, extra: ContainerDetail) -> No
     sheet.fact("limits", ", ".join(filter(None, limits)) or ("none", "muted"))
     special = {"privileged": extra.privileged, "read only root": extra.read_only, "init": extra.init, "tty": extra.tty}
     sheet.fact("special", (", ".join(word for word, on in special.items() if on), "warn" if extra.privileged else ""))
-    sheet.fact("caps", _capabilities(extra))
+    sheet.fact("caps", capabilities(extra))
     sheet.fact("security", ", ".join(extra.security) if sheet.full else "")
     if container.service_id:
         sheet.fact("restart", "by the swarm")
@@ -242,11 +242,6 @@ def _runs_with(sheet: Sheet, container: Container, extra: ContainerDetail) -> No
         sheet.pairs("sysctls", extra.sysctls)
         sheet.fact("devices", ", ".join(extra.devices))
         sheet.fact("ulimits", ", ".join(f"{n} {soft}:{hard}" for n, soft, hard in extra.ulimits))
-
-
-def _capabilities(extra: ContainerDetail) -> str:
-    signed = [("+", name) for name in extra.cap_add] + [("-", name) for name in extra.cap_drop]
-    return " ".join(sign + name.removeprefix("CAP_") for sign, name in signed)
 
 
 def _probes(sheet: Sheet, extra: ContainerDetail) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import (
+    ContainerDetail,
     ContainerMount,
     Healthcheck,
     Mode,
@@ -80,6 +81,12 @@ def mount_line(mount: MountSpec | ContainerMount) -> Line:
     if mount.read_only:
         parts.append(("   read only", "muted"))
     return tuple(parts)
+
+
+def capabilities(owner: ContainerDetail | Service) -> str:
+    """``+NET_ADMIN -ALL``."""
+    signed = [("+", name) for name in owner.cap_add] + [("-", name) for name in owner.cap_drop]
+    return " ".join(sign + name.removeprefix("CAP_") for sign, name in signed)
 
 
 def check(healthcheck: Healthcheck | None) -> Line:

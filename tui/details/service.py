@@ -14,7 +14,7 @@ from backends.state.service_health import ServiceHealth, SlotHealth, service_hea
 from backends.state.wording import image_change, listing, short_image
 from tui.details.errors import error_block, last_words_block
 from tui.details.load import load_row, replicas_block
-from tui.details.phrases import check, limits, mode, mount_line, pace, port_line, restarts, wanted_word
+from tui.details.phrases import capabilities, check, limits, mode, mount_line, pace, port_line, restarts, wanted_word
 from tui.details.sheet import Sheet, host, labelled, one_row, shortened, spaced
 from tui.details.task import task_state
 from tui.look.symbols import judged, sym
@@ -229,6 +229,8 @@ def _settings(sheet: Sheet, service: Service) -> None:
         sheet.fact("command", join(redacted_words((*s.command, *s.args))))
     sheet.fact("user", spaced(s.user, labelled("in", s.workdir) if s.workdir else ""))
     sheet.fact("host name", s.hostname)
+    sheet.fact("special", ", ".join(word for word, on in (("read only root", s.read_only), ("init", s.init)) if on))
+    sheet.fact("caps", capabilities(s))
     for name, path in s.configs:
         sheet.fact("config", name, (f" {sym('to')} {path}" if path else "", "muted"))
     for name, file in s.secrets:

@@ -114,14 +114,19 @@ class Sheet:
         """The equal command, last in every description."""
         if not command:
             return
-        self.head("Equivalent command", ((self.moment.hint("c"), "strong bold"), (" copies", "muted")))
+        self._command_head()
         self.rows += command_lines(command, self.cells)
+
+    def _command_head(self) -> None:
+        """On the describe page ``c`` copies the page instead."""
+        key = ((self.moment.hint("c"), "strong bold"), (" copies", "muted"))
+        self.head("Equivalent command", () if self.full else key)
 
     def creation_command(self, key: Key, start: str) -> str:
         """Adds and returns the command that recreates an object. Until that is read, only its ``start`` is shown."""
         command, note = self.moment.commands.get(key, ("", ""))
         hint = self.moment.hint
-        self.head("Equivalent command", () if self.full else ((hint("c"), "strong bold"), (" copies", "muted")))
+        self._command_head()
         self.rows += command_lines(command or f"{start} …", self.cells)
         if note:
             self.text((note, "warn"))

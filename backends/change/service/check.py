@@ -16,6 +16,7 @@ from backends.change.names import check_name, find_service, unknown
 from backends.change.request import Request
 from backends.change.service.compile import new_spec
 from backends.change.service.mounts import MOUNT_TYPES, check_versions
+from backends.change.service.old_engines import ignored_settings
 from backends.change.service.parts import CONTAINER, RESOURCES
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import Spec, nested
@@ -64,6 +65,8 @@ def _check_spec(found: CheckedService, snapshot: Snapshot, api_version: str) -> 
     yield from _swap(found.spec)
     yield from _log_driver(found, snapshot)
     yield from _placement(found, snapshot)
+    for sentence in ignored_settings(found.spec, found.service, snapshot):
+        yield warning(sentence, found.flag("constraint"), "a constraint that excludes old engines, or upgrade them")
 
 
 def _identity(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:

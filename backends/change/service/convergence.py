@@ -114,6 +114,11 @@ def judge(
         return Convergence(Progress.WORKING, f"Waiting for {service.name} to change.", *before)
     elapsed = elapsed if seen is None else seen
     ours, replaces = _rollout(service, watch), watch.replaces
+    own = [t for t in tasks if t.id not in watch.old_tasks]
+    # Swarm also calls a rollout complete that went on over failures, or tolerated some.
+    ended = [t for t in own if t.failed or (t.state == "complete" and restarts_at_once(service))]
+    if ours == "rollback_completed" and watch.rolling_back and ended:
+        ours = "completed"
     # Without a rollout there was nothing to replace.
     watch = replace(watch, replaces=watch.replaces and (ours is not None or elapsed < _LEAD))
     fresh = [t for t in tasks if _is_new(t, watch)]
@@ -142,13 +147,15 @@ def judge(
         return _without_tasks(service, facts, elapsed)
     if done and (standing := _one_shot(service, ours, fresh, facts, done, elapsed)) is not None:
         return standing
-    own = [t for t in tasks if t.id not in watch.old_tasks]
     if ours in _ROLLOUT_WORDS:
         standing = _under_way(ours, service, watch, facts)
         stopped = standing.progress in (Progress.PAUSED, Progress.ROLLED_BACK) and not standing.failures
         if stopped and restarts_at_once(service) and any(t.state == "complete" for t in own):
-            standing = _under_way(ours, service, watch, (facts[0], wanted, (_EXITED,), facts[3]))
-            return replace(standing, hint=EXIT_LOOP_FIX)
+            # An engine may report an unhealthy task as complete, if its program exits with 0 on the stop signal.
+            checked = service.healthcheck is not None and service.healthcheck.test[:1] != ("NONE",)
+            reason = _EXITED_OR_UNHEALTHY if checked else _EXITED
+            standing = _under_way(ours, service, watch, (facts[0], wanted, (reason,), facts[3]))
+            return replace(standing, hint=f"{_CHECK_HEALTH * checked}{EXIT_LOOP_FIX}")
         return standing
     now = max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
     slots = slots_of(own, snapshot.nodes, now)
@@ -159,14 +166,16 @@ def judge(
         return Convergence(
             Progress.WORKING, f"Waiting for {service.name} to start updating.", *facts, wait=_LEAD - elapsed
         )
-    # The swarm itself has watched the tasks of a rollout that it calls complete.
-    left = 0.0 if ours == "completed" else _monitor(service) - steady
+    # The swarm itself has watched the tasks of a rollout that completed without failures.
+    left = 0.0 if ours == "completed" and not ended else _monitor(service) - steady
     if not watch.written and not any(t.failed for t in tasks):
         left = min(left, _MONITOR - steady)  # nothing suggests that it needs its whole monitor period
     tried = sum(t.failed for t in relevant)
     standing = _counted(service, facts, left, tried, alive, _leaving(tasks, snapshot))
     kept = [snapshot.node_name(t.node_id) for t in live if t.node_id in paused and replaces and t.id in watch.old_tasks]
     note = f"{service.name} keeps its old task on paused {listing(sorted(kept))}" if kept else ""
+    if not note and ours == "completed" and tried and standing.failures:
+        note = f"{plural(tried, 'new task')} of {service.name} failed first: {standing.failures[0]}"
     return replace(standing, completed=done, note=note)
 
 
@@ -177,6 +186,8 @@ _MONITOR = 5.0
 #: Failed tasks, without one that runs, after which a change counts as failed.
 _HOPELESS = 3
 _EXITED = "A new task exited with 0 soon after its start."
+_EXITED_OR_UNHEALTHY = "A new task failed its health check, or exited with 0 soon after its start."
+_CHECK_HEALTH = "Try the health command in a container of the image. "
 _ROLLOUT_WORDS = {
     "updating": "updating",
     "paused": "update",

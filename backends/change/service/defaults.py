@@ -48,7 +48,7 @@ _DROPPED = frozenset(
     }
 )
 #: The first API version that stores a field.
-_SINCE: Mapping[Path, str] = {
+SINCE: Mapping[Path, str] = {
     (*CONTAINER, "Init"): "1.37",
     (*CONTAINER, "Sysctls"): "1.40",
     ("TaskTemplate", "Placement", "MaxReplicas"): "1.40",
@@ -97,7 +97,7 @@ def _normalized(path: Path, value: Any, api_version: str) -> Any:
     result = dict(_DEFAULTS.get(path, {}))
     for key, member in value.items():
         field = (*path, key)
-        if field in _DROPPED or (field in _SINCE and newer(_SINCE[field], api_version)):
+        if field in _DROPPED or (field in SINCE and newer(SINCE[field], api_version)):
             continue
         stored = _normalized(field, member, api_version)
         if stored or isinstance(stored, dict) or (stored is not None and field in _POINTERS):

@@ -9,7 +9,9 @@ from backends.change.predict.effects import Action
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, Several
 from backends.change.service.changes import changed_values, changes, reordered_values, words
+from backends.change.service.check import subject
 from backends.change.service.edit import network_names
+from backends.change.service.old_engines import ignored_settings
 from backends.change.service.plan import tasks_of
 from backends.change.service.requests import ServiceRemove, ServiceRollback
 from backends.change.spec import as_object
@@ -27,11 +29,20 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         file = listing(request.options.values("compose-file"))
         return Story(title, (f"Compares {request.name} with {file}, and shows what would change.",))
     fates = tuple(_fates(request, snapshot, compiled))
-    lost = [f"{words(path)} of {t.name}" for t in compiled.targets for path in sorted(t.by_hand)]
-    know = [
+    undone = {service.id for service in snapshot.services.values() if service.is_rolled_back}
+    lost = [
+        f"{words(path)} of {t.name}{' (rolled back)' * (t.id in undone)}"
+        for t in compiled.targets
+        for path in sorted(t.by_hand)
+    ]
+    drift = (
         f"{plural(len(lost), 'value')} changed since the last deploy from here {'is' if len(lost) == 1 else 'are'} "
         f"lost: {listing(lost)}."
-    ]
+    )
+    know = [drift] if lost else []
+    specs = [as_object(step.body) for step in compiled.writes if step.path == "/services/create"]
+    specs += [as_object(t.after) for t in compiled.targets if t.kind == "service"]
+    know += [text for spec in specs for text in ignored_settings(spec, subject(spec).service, snapshot)]
     made = [_thing(step) for step in compiled.writes if step.makes and step.path != "/services/create"]
     updated = [f"{t.kind} {t.name}" for t in compiled.targets if t.kind != "service"]
     facts = [("creates", listing(made, 8))] if made else []
@@ -53,7 +64,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
             f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise,
             f"Services: {told}." if told else "No service changes.",
         ),
-        know=tuple(know if lost else ()),
+        know=tuple(know),
         facts=tuple(facts),
         services=fates,
         footnotes=notes,

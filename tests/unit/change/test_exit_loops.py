@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from backends.change.service.convergence import Progress, Watch, judge
-from backends.model import Mode, RestartPolicy, Task, UpdateStatus
+from backends.model import Healthcheck, Mode, RestartPolicy, Task, UpdateStatus
 from backends.state.service_health import EXIT_LOOP_FIX
 from tests.unit.change.test_true_success import CREATE, _ended, _health, _world
 from tests.unit.change.world import NOW, task, world
@@ -77,3 +77,21 @@ def test_an_update_that_stopped_at_an_exit_says_so(state: str) -> None:
     snapshot = _world(*_runs(exits=1), replicas=1, update=UpdateStatus(state=state, started=NOW - 10))
     standing = judge(Watch("s-web", True, frozenset(), 0.0, version=8), snapshot)
     assert (standing.progress.ended, "exited with 0" in standing.sentence, standing.hint) == (True, True, EXIT_LOOP_FIX)
+
+
+def test_a_task_with_a_health_check_may_have_exited_because_it_was_stopped() -> None:
+    status, check = UpdateStatus(state="rollback_completed", started=NOW - 10), Healthcheck(test=("CMD", "false"))
+    snapshot = _world(*_runs(exits=1), replicas=1, update=status, healthcheck=check)
+    assert "failed its health check, or exited" in judge(Watch("s-web", True, frozenset(), 0.0), snapshot).sentence
+
+
+@pytest.mark.parametrize("end", ["failed", "complete"])
+@pytest.mark.parametrize("state", ["completed", "rollback_completed"])
+def test_a_rollout_that_completed_over_a_dying_task_is_watched_further(state: str, end: str) -> None:
+    watch = Watch("s-web", True, frozenset(), 0.0, rolling_back=state != "completed", version=8)
+    tasks = _ended("first", 1, end, created=NOW - 9), task("second", "s-web", 1, "mgr", created=NOW - 1)
+    snapshot = _world(*tasks, replicas=1, update=UpdateStatus(state=state, started=NOW - 10))
+    assert judge(watch, snapshot, steady=1.0).progress is Progress.WORKING
+    standing = judge(watch, snapshot, steady=6.0)
+    assert standing.progress is Progress.CONVERGED
+    assert standing.note == ("1 new task of web failed first: exit (1)" if end == "failed" else "")

@@ -89,7 +89,8 @@ def test_a_rollback_by_the_engine_is_no_success() -> None:
     assert found.progress is Progress.ROLLED_BACK
     assert "the change failed. task: non-zero exit (1)" in found.sentence
     # but a rollback that was asked for is
-    assert judge(replace(UPDATE, rolling_back=True), snapshot, elapsed=20.0).progress is Progress.CONVERGED
+    asked = replace(UPDATE, rolling_back=True, old_tasks=UPDATE.old_tasks | {failed.id})
+    assert judge(asked, snapshot, elapsed=20.0).progress is Progress.CONVERGED
 
 
 def test_a_paused_rollout_is_an_end() -> None:

@@ -116,7 +116,9 @@ def test_the_command_is_copied_whole() -> None:
     # WHEN it is copied THEN only ^y brings the secret
     content.press("c", "c")
     content.press("ctrl+y", None)
-    assert screen.copied == [f"docker service update --image x:2 --env-add {pair} web" for pair in ("'KEY=***'", "KEY=hush")]
+    assert screen.copied == [
+        f"docker service update --image x:2 --env-add {pair} web" for pair in ("'KEY=***'", "KEY=hush")
+    ]
 
 
 PLANS = {

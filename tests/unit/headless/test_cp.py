@@ -234,6 +234,19 @@ async def test_production_overwrites_local_files_only_with_the_name(tmp_path: Pa
         assert (tmp_path / "hostname").read_bytes() == await text_of(connection, "toolbox", "/etc/hostname")
 
 
+@pytest.mark.parametrize("source", ["toolbox:/etc/hostname", "toolbox:/etc/."])
+async def test_a_local_file_that_gets_another_mode_is_named(
+    tmp_path: Path, source: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "hostname").touch(0o600)
+    given = Arguments("cp", words=(source, str(tmp_path)))
+    async with connected(production=True) as connection:
+        with pytest.raises(UsageError, match=r"hostname will have mode 0644 \(was 0600\)"):
+            await cp.run(connection, given)
+        await cp.run(connection, replace(given, confirm="toolbox"))
+    assert "hostname now has mode 0644 (was 0600)" in capsys.readouterr().err
+
+
 async def test_a_copy_is_done_although_its_end_cannot_be_journaled(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

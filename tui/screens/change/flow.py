@@ -90,6 +90,7 @@ class ChangeFlow:
         journal = Journal(session.journal, self._without_journal)
         name = session.name or session.context
         self.changer = Changer(session.cluster, journal, name, session.readonly, session.clock)
+        self._planning: list[_Change] = []
         self._sent: list[SentChange] = []
         self._unwritten: asyncio.Task[object] | None = None
         """A task that goes on without the journal: it is asked about once."""
@@ -138,7 +139,13 @@ class ChangeFlow:
 
     async def _make(self, change: _Change) -> None:
         """The way of every change."""
-        batch = await self._plan(change)
+        if change in self._planning:
+            return  # its key was pressed twice
+        self._planning.append(change)
+        try:
+            batch = await self._plan(change)
+        finally:
+            self._planning.remove(change)
         if batch is not None and await self._confirm(batch, change):
             await self._send(batch, change)
 
