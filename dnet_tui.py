@@ -17,7 +17,7 @@ def main() -> int:
     """Runs ``dnet-tui``; returns the exit code."""
     _drop_relative_imports()
     _load("backends")
-    _keep_bytecode()
+    _cache_bytecode()
     _load("tui")
     from tui import cli
 
@@ -49,7 +49,7 @@ def _load(package: str) -> None:
         spec.loader.exec_module(module)
 
 
-def _keep_bytecode() -> None:
+def _cache_bytecode() -> None:
     """Keeps compiled modules in the user's cache if the installer compiled none, as uv, and Python cannot keep them
     beside their sources. Else each start would compile all anew."""
     # No start imports this module: only an installer compiles it.

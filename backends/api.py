@@ -13,16 +13,16 @@ from msgspec import Struct
 from backends.model import Changes, EngineInfo, Event, Key, Kind, Snapshot, Swarm, Trouble, Value
 
 if TYPE_CHECKING:
-    from backends.inside.entrance import Entrance
-    from backends.joining.ways import Ways
+    from backends.inside.probes import NodeProbePool
+    from backends.joining.connector import HostConnector
     from backends.model.load import Load
     from backends.routes import RouteSource
     from backends.ssh.questions import Question
     from backends.ssh.report import Reach
     from backends.ssh.target import NodeMapping
-    from backends.traffic.book import TrafficBook
+    from backends.traffic.connections import ConnectionTable
     from backends.transport.pipe import TcpPipe
-    from backends.watcher.reports import Process
+    from backends.watcher.reports import ProcessInfo
 
 _T = TypeVar("_T")
 #: Decoded JSON value, as from ``json.loads``.
@@ -35,7 +35,7 @@ class SharedConnection(Protocol):
     """Connection that carries all requests and streams to an engine, as SSH does: its capacity is limited."""
 
     @property
-    def crowded(self) -> str:
+    def saturation_reason(self) -> str:
         """Reason why no further stream can be opened although it is up, as a part of a sentence; empty where one
         can."""
 
@@ -198,10 +198,10 @@ class Engine(Protocol):
     def budget(self) -> Budget:
         """Requests and bytes so far."""
 
-    def slow(self, since: float) -> None:
+    def report_slow(self, since: float) -> None:
         """Reports that its connection has been slow since then (monotonic seconds): no time limit counts that time."""
 
-    async def accepts(self) -> bool:
+    async def accepts_connections(self) -> bool:
         """Tells whether it takes new connections. An engine that is being stopped still answers on open ones."""
 
     async def connect(self) -> None:
@@ -285,7 +285,7 @@ class Interest:
     networks: frozenset[str] = frozenset()
     load: bool = False
     """Whether CPU, memory, network and disk are on screen."""
-    kept: frozenset[str] = frozenset()
+    visible: frozenset[str] = frozenset()
     """Containers and nodes on screen, by their names in ``NodeLoad``. Their load is remembered for longer, and they are
     asked for first where not all can be."""
     all_load: bool = False
@@ -317,7 +317,7 @@ class Budget(Struct, frozen=True):
     requests: int = 0
     bytes: int = 0
     by_path: Mapping[str, int] = msgspec.field(default_factory=dict)
-    arriving: float = 0.0
+    transfer_seconds: float = 0.0
     """Seconds in which answers were arriving: next to none, except over a slow connection."""
     parts: int = 0
     """Number of arrived parts of answers."""
@@ -350,7 +350,7 @@ class Nodes(Protocol):
     async def try_again(self, node_id: str) -> None:
         """Permits new attempts to reach a node at the user's request, also after refusals."""
 
-    def ways(self) -> Ways:
+    def host_connector(self) -> HostConnector:
         """Returns the access to machines: those of the swarm, and those that may join it. Raises ``Unreachable``."""
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
@@ -387,17 +387,17 @@ class Cluster(Protocol):
         """History of events."""
 
     @property
-    def traffic(self) -> TrafficBook:
+    def traffic(self) -> ConnectionTable:
         """Connections of containers, as far as ``Interest.traffic`` had them read."""
 
     @property
-    def inside(self) -> Entrance:
+    def inside(self) -> NodeProbePool:
         """The way into the networks of nodes and containers."""
 
-    def examined(self, found: tuple[Trouble, ...]) -> None:
+    def set_findings(self, findings: tuple[Trouble, ...]) -> None:
         """Keeps what an examination of all networks found in the snapshot, in place of the one before."""
 
-    def processes(self, container_id: str) -> Sequence[tuple[Process, float]]:
+    def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns the processes of a container, the busiest first, each with its CPU in percent of one core; empty
         where its node is not read (see ``Interest.processes``)."""
 
@@ -415,7 +415,7 @@ class Cluster(Protocol):
     def watch(self, interest: Interest) -> None:
         """Sets the data that the screen needs."""
 
-    def key_came(self) -> None:
+    def on_key(self) -> None:
         """Leaves the processor to what a key draws, for a moment."""
 
     async def start(self) -> None:

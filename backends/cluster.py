@@ -32,11 +32,11 @@ from backends.state.relations import relations
 from backends.state.store import Store
 
 if TYPE_CHECKING:
-    from backends.inside.entrance import Entrance
+    from backends.inside.probes import NodeProbePool
     from backends.model.load import Load
     from backends.routes import RouteSource
-    from backends.traffic.book import TrafficBook
-    from backends.watcher.reports import Process
+    from backends.traffic.connections import ConnectionTable
+    from backends.watcher.reports import ProcessInfo
     from backends.watcher.watchers import Watchers
 
 #: Interest until the screen sets its own.
@@ -64,13 +64,13 @@ class EngineCluster:
         self._chance = chance
         self._store = Store(capacity=capacity)
         self._interest = interest
-        self._primary = Feed(engine, self._store, clock=self._clock, chance=chance)
+        self._primary = Feed(engine, self._store, clock=self._clock, rand=chance)
         self._others: dict[str, Feed] = {}
         self._closed = False
         self._routes_of = routes
         self._routes: RouteSource | None = None
         self._watchers: Watchers | None = None
-        self._inside: Entrance | None = None
+        self._inside: NodeProbePool | None = None
 
     @property
     def engine(self) -> Engine:
@@ -84,9 +84,9 @@ class EngineCluster:
     def routes(self) -> RouteSource:
         if self._routes is None:
             if self._routes_of is None:
-                from backends.routes import RouteBook
+                from backends.routes import RouteCache
 
-                self._routes_of = RouteBook
+                self._routes_of = RouteCache
             self._routes = self._routes_of(self)
         return self._routes
 
@@ -95,28 +95,28 @@ class EngineCluster:
         return self._store.events
 
     @property
-    def traffic(self) -> TrafficBook:
-        return self._watching().traffic
+    def traffic(self) -> ConnectionTable:
+        return self._get_watchers().traffic
 
-    def examined(self, found: tuple[Trouble, ...]) -> None:
-        self._store.snapshot = replace(self._store.snapshot, examined=found)
-        self._store.tell(Changes(links=True))
+    def set_findings(self, findings: tuple[Trouble, ...]) -> None:
+        self._store.snapshot = replace(self._store.snapshot, examined=findings)
+        self._store.notify(Changes(links=True))
 
-    def processes(self, container_id: str) -> Sequence[tuple[Process, float]]:
+    def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         return self._watchers.processes_of(container_id) if self._watchers is not None else ()
 
     def history(self, name: str) -> Sequence[Load]:
         return self._watchers.history.of(name) if self._watchers is not None else ()
 
     @property
-    def inside(self) -> Entrance:
+    def inside(self) -> NodeProbePool:
         if self._inside is None:
-            from backends.inside.entrance import Entrance
+            from backends.inside.probes import NodeProbePool
 
-            self._inside = Entrance(self, self._start_program, self._may_use_sudo)
+            self._inside = NodeProbePool(self, self._start_program, self._may_use_sudo)
         return self._inside
 
-    def _watching(self) -> Watchers:
+    def _get_watchers(self) -> Watchers:
         """Returns the watchers of the nodes, created when first needed."""
         if self._watchers is None:
             from backends.watcher.program import command
@@ -146,9 +146,9 @@ class EngineCluster:
         for part in parts:
             for path, count in part.by_path.items():
                 by_path[path] = by_path.get(path, 0) + count
-        arriving = sum(p.arriving for p in parts)
-        came = sum(p.parts for p in parts)
-        return Budget(sum(p.requests for p in parts), sum(p.bytes for p in parts), by_path, arriving, came)
+        arriving = sum(p.transfer_seconds for p in parts)
+        chunks = sum(p.parts for p in parts)
+        return Budget(sum(p.requests for p in parts), sum(p.bytes for p in parts), by_path, arriving, chunks)
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
         return self._store.subscribe(listener)
@@ -158,11 +158,11 @@ class EngineCluster:
         for feed in self._feeds():
             feed.watch(interest)
         if interest.load or interest.traffic or self._watchers is not None:
-            self._watching().watch(interest)
+            self._get_watchers().watch(interest)
 
-    def key_came(self) -> None:
+    def on_key(self) -> None:
         if self._watchers is not None:
-            self._watchers.key_came()
+            self._watchers.on_key()
 
     async def start(self) -> None:
         self._primary.watch(self._interest)
@@ -178,8 +178,8 @@ class EngineCluster:
             clock=self._clock,
             primary=False,
             node_id=node_id,
-            chance=self._chance,
-            crowd=lambda: len(self._others),
+            rand=self._chance,
+            engine_count=lambda: len(self._others),
         )
         self._others[node_id] = feed
         feed.watch(self._interest)
@@ -206,8 +206,8 @@ class EngineCluster:
     def confirm(self, node_id: str) -> None:
         """Raises ``WrongEngine`` if another engine is known to answer for a node."""
         feed = self._others.get(node_id)
-        if feed is not None and feed.wrong is not None:
-            raise feed.wrong.with_traceback(None)
+        if feed is not None and feed.wrong_engine is not None:
+            raise feed.wrong_engine.with_traceback(None)
 
     @property
     def nodes(self) -> Nodes | None:
@@ -247,25 +247,25 @@ class EngineCluster:
     async def engine_at(self, node_id: str) -> Engine:
         """Returns the engine of a node, connected first if necessary; empty is the one we were started on. Raises
         ``Unreachable`` or ``WrongEngine``."""
-        await self._need(node_id)
+        await self._ensure_connected(node_id)
         return self._engine_on(node_id)
 
-    async def _need(self, node_id: str) -> None:
+    async def _ensure_connected(self, node_id: str) -> None:
         """Hook: ``SwarmCluster`` connects the node here."""
 
-    async def _settled(self, node_id: str) -> None:
+    async def _wait_for_link(self, node_id: str) -> None:
         """Returns when the engine of a node has answered, or cannot be reached."""
-        told = asyncio.Event()
-        end = self.subscribe(lambda _: told.set())
+        changed = asyncio.Event()
+        unsubscribe = self.subscribe(lambda _: changed.set())
         try:
             while True:
                 link = self.snapshot.links.get(node_id)
                 if link is not None and link.state is not LinkState.CONNECTING:
                     return
-                told.clear()
-                await told.wait()
+                changed.clear()
+                await changed.wait()
         finally:
-            end()
+            unsubscribe()
 
     async def aclose(self) -> None:
         self._closed = True
@@ -313,9 +313,9 @@ class EngineCluster:
         task = self.snapshot.tasks.get(key.id)
         if task is None:
             raise NotFound("This task is gone.", status=404)
-        found = relations(self.snapshot).container_of(task)
-        if found is not None:
-            return self._engine_of(found.key), found.id
+        container = relations(self.snapshot).container_of(task)
+        if container is not None:
+            return self._engine_of(container.key), container.id
         if not task.container_id:
             raise NotFound("This task has no container yet.", status=404)
         return self._engine_on(task.node_id), task.container_id

@@ -13,7 +13,7 @@ from backends.model import EngineInfo
 DEFAULT_ROOT = "/var/lib/containerd"
 _DEFAULT_CONFIG = "/etc/containerd/config.toml"
 #: Seconds for each command.
-_LIMIT = 10.0
+_TIMEOUT = 10.0
 #: Prints the command line of the containerd that runs as a service: those of k3s and of nested engines have another
 #: parent than process 1. Where processes are hidden, its socket shows that there is one.
 _COMMAND_LINE = (
@@ -30,25 +30,25 @@ async def containerd_root(nodes: Nodes | None, node_id: str, engine: EngineInfo 
         return ""
     if nodes is not None:
         with contextlib.suppress(BackendError):
-            words = (await _output(nodes, node_id, "sh", "-c", _COMMAND_LINE)).split("\0")
-            if not words[0]:
+            args = (await _output(nodes, node_id, "sh", "-c", _COMMAND_LINE)).split("\0")
+            if not args[0]:
                 return ""
-            if root := _option(words, "root"):
+            if root := _option(args, "root"):
                 return root
-            config = await _output(nodes, node_id, "cat", "--", _option(words, "config", "c") or _DEFAULT_CONFIG)
+            config = await _output(nodes, node_id, "cat", "--", _option(args, "config", "c") or _DEFAULT_CONFIG)
             # Keys below the first table belong to plugins.
             if match := _ROOT.search(re.split(r"(?m)^\s*\[", config)[0]):
                 return match[2]
     return DEFAULT_ROOT
 
 
-async def _output(nodes: Nodes, node_id: str, *words: str) -> str:
-    return (await nodes.run(node_id, quoting.join(words), limit=_LIMIT)).stdout.decode("utf-8", "replace")
+async def _output(nodes: Nodes, node_id: str, *args: str) -> str:
+    return (await nodes.run(node_id, quoting.join(args), limit=_TIMEOUT)).stdout.decode("utf-8", "replace")
 
 
-def _option(words: list[str], *names: str) -> str:
-    for word, following in zip(words, (*words[1:], ""), strict=True):
-        name, equals, value = word.partition("=")
+def _option(args: list[str], *names: str) -> str:
+    for arg, following in zip(args, (*args[1:], ""), strict=True):
+        name, equals, value = arg.partition("=")
         if name.startswith("-") and name.lstrip("-") in names:
             return value if equals else following
     return ""

@@ -24,7 +24,7 @@ DEFAULT_SOCKET = "/var/run/docker.sock"
 DEFAULT_CONTEXT = "default"
 _SCHEMES = ("unix", "tcp", "ssh")
 #: Ports that are added to an address without one, here or there.
-_ADDED = (2375, 2376, 80, 443)
+_DEFAULT_PORTS = (2375, 2376, 80, 443)
 
 
 class TlsMaterial(NamedTuple):
@@ -36,7 +36,7 @@ class TlsMaterial(NamedTuple):
     skip_verify: bool = False
 
 
-def written(context: str, url: str) -> str:
+def engine_label(context: str, url: str) -> str:
     """Names an engine for later reading: its docker context, or its address where none was used and it is not the usual
     one (``--host``, ``DOCKER_HOST``)."""
     usual = context != DEFAULT_CONTEXT or url in ("", f"unix://{DEFAULT_SOCKET}")
@@ -78,12 +78,12 @@ class EndpointSpec(NamedTuple):
 
     def is_at(self, address: str) -> bool:
         """Tells whether an address in any spelling is this one, whatever its user. Raises ``BadAddress``."""
-        given = self.port if self.scheme == "tcp" else None
-        other = parse_host(address, "the address", port=given if given in _ADDED else 2375)
-        return _machine(other) == _machine(self.url)
+        own_port = self.port if self.scheme == "tcp" else None
+        other = parse_host(address, "the address", port=own_port if own_port in _DEFAULT_PORTS else 2375)
+        return _normalize(other) == _normalize(self.url)
 
 
-def _machine(url: str) -> tuple[str, str, int, str]:
+def _normalize(url: str) -> tuple[str, str, int, str]:
     """Normalises an address to scheme, host, port and path."""
     parts = urlsplit(url)
     port = parts.port or (22 if parts.scheme == "ssh" else 0)
@@ -170,7 +170,7 @@ def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
     scheme = {"http": "tcp", "https": "tcp"}.get(scheme.lower(), scheme.lower())
     if scheme not in _SCHEMES:
         raise BadAddress(
-            f"{_of(origin)} names {text}, and dnet-tui speaks only unix, tcp and ssh.",
+            f"{_capitalize_origin(origin)} names {text}, and dnet-tui speaks only unix, tcp and ssh.",
             hint="Write unix:///path, tcp://host:port or ssh://user@host.",
         )
     if scheme == "unix":
@@ -180,19 +180,19 @@ def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
         authority = f"[{authority}]"  # an IPv6 address, which has no port then
     try:
         parts = urlsplit(f"{scheme}://{authority}")
-        name, given = parts.hostname or "", parts.port
+        name, explicit_port = parts.hostname or "", parts.port
     except ValueError as error:
-        raise BadAddress(f"{_of(origin)} names {text}, which is no address: {error}.") from error
+        raise BadAddress(f"{_capitalize_origin(origin)} names {text}, which is no address: {error}.") from error
     if not rest.isprintable() or any(character.isspace() for character in authority) or (scheme == "ssh" and not name):
-        raise BadAddress(f"{_of(origin)} names {text!r}, which has no host in it.")
+        raise BadAddress(f"{_capitalize_origin(origin)} names {text!r}, which has no host in it.")
     if scheme == "ssh":
         return f"ssh://{rest}"
     bracketed = f"[{name}]" if ":" in name else name or "localhost"
     path = quote(re.split("[?#]", path, maxsplit=1)[0].rstrip("/"), safe="/%:@!$&'()*+,;=~")
-    return f"tcp://{bracketed}:{port if given is None else given}{slash if path else ''}{path}"
+    return f"tcp://{bracketed}:{port if explicit_port is None else explicit_port}{slash if path else ''}{path}"
 
 
-def _of(origin: str) -> str:
+def _capitalize_origin(origin: str) -> str:
     return origin[:1].upper() + origin[1:] if origin.startswith(("context", "the")) else origin
 
 
@@ -214,11 +214,11 @@ def _tls_of_environment(text: str, env: Mapping[str, str], home: Path) -> TlsMat
 
 def _material(folder: Path, *, skip_verify: bool) -> TlsMaterial:
     files = (folder / name for name in ("ca.pem", "cert.pem", "key.pem"))
-    ca, cert, key = (file if _may_be(file) else None for file in files)
+    ca, cert, key = (file if _may_exist(file) else None for file in files)
     return TlsMaterial(ca, cert, key, skip_verify)
 
 
-def _may_be(path: Path) -> bool:
+def _may_exist(path: Path) -> bool:
     """Tells whether a file exists, or cannot be looked at: its reader then reports the reason."""
     try:
         path.stat()
@@ -274,7 +274,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
         raise BadAddress(f"The docker context {name!r} names no Docker engine.")
     skip = docker_config.fields(endpoint).get("skiptlsverify") is True
     folder = store / "tls" / digest / "docker"
-    tls = _material(folder, skip_verify=skip) if skip or _may_be(folder) else None
+    tls = _material(folder, skip_verify=skip) if skip or _may_exist(folder) else None
     url = parse_host(address, origin, port=443 if tls is not None else 80)  # as HTTP: docker's port is not added there
     return EndpointSpec(url, name, tls if url.startswith("tcp://") else None, origin)
 

@@ -16,7 +16,7 @@ from backends.change.spec import nested
 from backends.containerd_root import containerd_root
 from backends.errors import BackendError
 from backends.model import RUNNING, Image, Key, Kind, Node, Snapshot, Volume
-from backends.network_survey import AT_ONCE, unasked
+from backends.network_survey import AT_ONCE, skip_reason
 from backends.state.relations import relations
 from backends.state.wording import listing
 from backends.wire import rfc3339
@@ -24,14 +24,14 @@ from backends.wire import rfc3339
 #: Seconds for one node: its engine measures every volume.
 LIMIT = 120.0
 #: Seconds for the size of its disk.
-_DISK_LIMIT = 10.0
+_DF_TIMEOUT = 10.0
 _Items = Sequence[Mapping[str, Any]]
 #: Largest things that are kept of a node.
 _LARGEST = 40
 
 
 @dataclass(frozen=True, slots=True)
-class Taken:
+class DiskItem:
     """A thing that takes room."""
 
     what: str
@@ -40,7 +40,7 @@ class Taken:
     used_by: str = ""
     frees: int | None = None
     """Bytes that are free without it; ``None`` where it is needed."""
-    stays: str = ""
+    keep_reason: str = ""
     """Why a clean-up leaves it, although no container uses it."""
 
 
@@ -60,7 +60,7 @@ class DiskUse:
     freed: Mapping[str, tuple[int, int]] = field(default_factory=dict)
     """(count, bytes) that a clean-up removes of ``image``, ``container`` and ``cache``, and ``volume``s without a user,
     which it leaves."""
-    largest: tuple[Taken, ...] = ()
+    largest: tuple[DiskItem, ...] = ()
     disk: tuple[int, int] | None = None
     """(used, size) of the file system; ``None`` where it is not known."""
     clean_up: CleanUp = field(default_factory=CleanUp)
@@ -81,51 +81,53 @@ class DiskUse:
         return sum(size for what, (_, size) in self.freed.items() if what != "volume")
 
 
-def disk_use(answer: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp) -> DiskUse:
+def disk_use(response: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp) -> DiskUse:
     """Reads an answer to ``GET /system/df``. ``snapshot`` tells which services mount a volume."""
-    boxes = _items(answer, "Containers", "ContainerUsage")
-    things = {
-        "cache": [*_cache(_items(answer, "BuildCache", "BuildCacheUsage"), clean_up)],
-        "image": [*_images(_items(answer, "Images", "ImageUsage"), boxes, clean_up)],
-        "container": [*_containers(boxes, clean_up)],
-        "volume": [*_volumes(_items(answer, "Volumes", "VolumeUsage"), boxes, snapshot, node_id)],
+    containers = _items(response, "Containers", "ContainerUsage")
+    by_kind = {
+        "cache": [*_cache(_items(response, "BuildCache", "BuildCacheUsage"), clean_up)],
+        "image": [*_images(_items(response, "Images", "ImageUsage"), containers, clean_up)],
+        "container": [*_containers(containers, clean_up)],
+        "volume": [*_volumes(_items(response, "Volumes", "VolumeUsage"), containers, snapshot, node_id)],
     }
-    sums = {kind: sum(one.size for one in found) for kind, found in things.items()}
+    sums = {kind: sum(item.size for item in items) for kind, items in by_kind.items()}
     freed = {}
-    for kind, found in things.items():
-        going = [one.frees for one in found if one.frees is not None]
-        freed[kind] = len(going), sum(going)
-    cache = Taken("build cache", sums["cache"], "builds" if any(record.used_by for record in things["cache"]) else "")
-    shown = [cache, *things["image"], *things["container"], *things["volume"]]
+    for kind, items in by_kind.items():
+        reclaimable = [item.frees for item in items if item.frees is not None]
+        freed[kind] = len(reclaimable), sum(reclaimable)
+    cache = DiskItem(
+        "build cache", sums["cache"], "builds" if any(record.used_by for record in by_kind["cache"]) else ""
+    )
+    shown = [cache, *by_kind["image"], *by_kind["container"], *by_kind["volume"]]
     return DiskUse(
         node_id,
         snapshot.node_name(node_id),
         # Layers that images share count once.
-        images=int(nested(answer, "LayersSize") or nested(answer, "ImageUsage", "TotalSize") or 0),
+        images=int(nested(response, "LayersSize") or nested(response, "ImageUsage", "TotalSize") or 0),
         containers=sums["container"],
         volumes=sums["volume"],
         cache=sums["cache"],
         freed=freed,
         clean_up=clean_up,
-        largest=tuple(sorted((one for one in shown if one.size), key=lambda one: -one.size)[:_LARGEST]),
+        largest=tuple(sorted((item for item in shown if item.size), key=lambda item: -item.size)[:_LARGEST]),
     )
 
 
-def _items(answer: Json, name: str, newer: str) -> _Items:
+def _items(response: Json, name: str, newer: str) -> _Items:
     """The entries of a kind; API 1.52 has them elsewhere."""
-    return [item for item in nested(answer, name) or nested(answer, newer, "Items") or () if isinstance(item, dict)]
+    return [item for item in nested(response, name) or nested(response, newer, "Items") or () if isinstance(item, dict)]
 
 
-def _name(box: Mapping[str, Any]) -> str:
+def _name(container: Mapping[str, Any]) -> str:
     """Of a container; of a task's without the ID behind it."""
-    name = str(next(iter(box.get("Names") or ()), "")).removeprefix("/")
-    return name.rpartition(".")[0] if nested(box, "Labels", "com.docker.swarm.task.id") else name
+    name = str(next(iter(container.get("Names") or ()), "")).removeprefix("/")
+    return name.rpartition(".")[0] if nested(container, "Labels", "com.docker.swarm.task.id") else name
 
 
-def _images(items: _Items, boxes: _Items, clean_up: CleanUp) -> Iterator[Taken]:
+def _images(items: _Items, containers: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
     used: dict[str, list[str]] = {}
-    for box in boxes:
-        used.setdefault(str(box.get("ImageID")), []).append(_name(box))
+    for container in containers:
+        used.setdefault(str(container.get("ImageID")), []).append(_name(container))
     images = {
         id: Image(
             image_id=id,
@@ -138,35 +140,35 @@ def _images(items: _Items, boxes: _Items, clean_up: CleanUp) -> Iterator[Taken]:
     }
     shared = {str(item.get("Id")): max(0, int(item.get("SharedSize") or 0)) for item in items}
     for id, image in images.items():
-        goes = id in clean_up.images
+        removed = id in clean_up.images
         filtered = "docker's pruneFilters keep it" if clean_up.filters else ""
-        stays = "" if goes or id in used else clean_up.kept.get(id, filtered)
-        frees = image.size - shared[id] if goes else None
-        yield Taken(f"image {image.name}", image.size, listing(used.get(id, ())), frees, stays)
+        keep_reason = "" if removed or id in used else clean_up.kept.get(id, filtered)
+        frees = image.size - shared[id] if removed else None
+        yield DiskItem(f"image {image.name}", image.size, listing(used.get(id, ())), frees, keep_reason)
 
 
-def _containers(items: _Items, clean_up: CleanUp) -> Iterator[Taken]:
+def _containers(items: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
     for item in items:
         size, runs = int(item.get("SizeRw") or 0), item.get("State") in RUNNING
         frees = size if item.get("Id") in clean_up.containers else None
-        yield Taken(f"container {_name(item)}", size, "running" if runs else "", frees)
+        yield DiskItem(f"container {_name(item)}", size, "running" if runs else "", frees)
 
 
-def _volumes(items: _Items, boxes: _Items, snapshot: Snapshot, node_id: str) -> Iterator[Taken]:
+def _volumes(items: _Items, containers: _Items, snapshot: Snapshot, node_id: str) -> Iterator[DiskItem]:
     used: dict[str, list[str]] = {}
-    for box in boxes:
-        for mount in box.get("Mounts") or ():
-            used.setdefault(str(nested(mount, "Name")), []).append(_name(box))
+    for container in containers:
+        for mount in container.get("Mounts") or ():
+            used.setdefault(str(nested(mount, "Name")), []).append(_name(container))
     volumes = [Volume(name=str(item.get("Name", "")), node_id=node_id) for item in items]
-    known = replace(snapshot, volumes=MappingProxyType({volume.id: volume for volume in volumes}))
+    with_volumes = replace(snapshot, volumes=MappingProxyType({volume.id: volume for volume in volumes}))
     for item, volume in zip(items, volumes, strict=True):
         size = max(0, int(nested(item, "UsageData", "Size") or 0))
-        services = [service.name for service in relations(known).users(volume.key).services]
+        services = [service.name for service in relations(with_volumes).users(volume.key).services]
         names = used.get(volume.name, services)
-        yield Taken(f"volume {volume.name}", size, listing(names), None if names else size)
+        yield DiskItem(f"volume {volume.name}", size, listing(names), None if names else size)
 
 
-def _cache(items: _Items, clean_up: CleanUp) -> Iterator[Taken]:
+def _cache(items: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
     until, by_id = clean_up.cache_until, {item.get("ID"): item for item in items}
     recent = [item for item in items if until is not None and (rfc3339.parse(item.get("LastUsedAt")) or 0) > until]
     kept = {item.get("ID") for item in recent}
@@ -180,31 +182,31 @@ def _cache(items: _Items, clean_up: CleanUp) -> Iterator[Taken]:
     for item in items:
         size = 0 if item.get("Shared") else int(item.get("Size") or 0)
         stays = item.get("InUse") or item.get("ID") in kept or clean_up.refusal
-        yield Taken("build cache", size, "builds" if item.get("InUse") else "", None if stays else size)
+        yield DiskItem("build cache", size, "builds" if item.get("InUse") else "", None if stays else size)
 
 
-async def ask_all(cluster: Cluster) -> tuple[DiskUse, ...]:
+async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:
     """Asks every node that is connected; the others are in it with the reason."""
     snapshot, gate = cluster.snapshot, asyncio.Semaphore(AT_ONCE)
 
-    async def one(node_id: str, node: Node | None) -> DiskUse:
+    async def query_node(node_id: str, node: Node | None) -> DiskUse:
         # A node that nobody needed so far is connected now.
         tried = node is not None and (node.state == "down" or node_id in snapshot.links)
-        why = unasked(node, snapshot) if node is not None and tried else ""
+        why = skip_reason(node, snapshot) if node is not None and tried else ""
         if why:
             return DiskUse(node_id, snapshot.node_name(node_id), why)
         try:
             async with gate:
                 engine = await cluster.engine_at(node_id)
-                answer = await engine.call("GET", "/system/df?verbose=1", timeout=LIMIT)
+                response = await engine.call("GET", "/system/df?verbose=1", timeout=LIMIT)
                 clean_up = await plan_clean_up(cluster, node_id)
         except BackendError as error:
             return DiskUse(node_id, snapshot.node_name(node_id), str(error).rstrip("."))
         disk = await _disk(cluster, node_id)
-        return replace(disk_use(answer, cluster.snapshot, node_id, clean_up), disk=disk)
+        return replace(disk_use(response, cluster.snapshot, node_id, clean_up), disk=disk)
 
     nodes: Mapping[str, Node | None] = snapshot.nodes or {snapshot.node_id: None}
-    return tuple(await asyncio.gather(*(one(id, node) for id, node in nodes.items())))
+    return tuple(await asyncio.gather(*(query_node(id, node) for id, node in nodes.items())))
 
 
 async def _disk(cluster: Cluster, node_id: str) -> tuple[int, int] | None:
@@ -217,7 +219,7 @@ async def _disk(cluster: Cluster, node_id: str) -> tuple[int, int] | None:
         disks = []
         for folder in (engine.root_dir or "/var/lib/docker", await containerd_root(cluster.nodes, node_id, engine)):
             if folder:
-                done = await cluster.nodes.run(node_id, quoting.join(["df", "-Pk", folder]), limit=_DISK_LIMIT)
+                done = await cluster.nodes.run(node_id, quoting.join(["df", "-Pk", folder]), limit=_DF_TIMEOUT)
                 cells = done.stdout.decode("utf-8", "replace").splitlines()[1].split()
                 disks.append((int(cells[2]) * 1024, (int(cells[2]) + int(cells[3])) * 1024))
         return max(disks, key=lambda disk: disk[0] / disk[1])

@@ -54,83 +54,87 @@ def load(env: Mapping[str, str], home: Path) -> DockerConfig:
     path = folder(env, home) / "config.json"
     problems: list[str] = []
     try:
-        found = _Found(f"docker's {path}", fields(value(path.read_bytes())), problems)
+        reader = _ConfigReader(f"docker's {path}", fields(value(path.read_bytes())), problems)
     except FileNotFoundError:
-        found = _Found("", {}, problems)
+        reader = _ConfigReader("", {}, problems)
     except (OSError, ValueError) as error:
-        found = _Found("", {}, problems)
+        reader = _ConfigReader("", {}, problems)
         reason = (error.strerror or str(error)).lower() if isinstance(error, OSError) else str(error)
         problems.append(f"Docker's {path} cannot be read: {reason}. Its current context is not used, nor by docker.")
     custom = env.get("DOCKER_CUSTOM_HEADERS")
     return DockerConfig(
         path,
-        context=found.text("currentContext"),
-        headers=_sendable(_custom(custom, problems) if custom else found.texts("HttpHeaders"), problems),
-        auths=found.auths(),
-        store=found.text("credsStore"),
-        helpers=found.texts("credHelpers"),
-        proxies=found.proxies(),
-        prune_filters=found.strings("pruneFilters"),
+        context=reader.text("currentContext"),
+        headers=_sendable(_custom(custom, problems) if custom else reader.texts("HttpHeaders"), problems),
+        auths=reader.auths(),
+        store=reader.text("credsStore"),
+        helpers=reader.texts("credHelpers"),
+        proxies=reader.proxies(),
+        prune_filters=reader.strings("pruneFilters"),
         problem=" ".join(problems),
     )
 
 
-class _Found:
+class _ConfigReader:
     """Values of a file, each of its proper type; others are left out and reported."""
 
     def __init__(self, where: str, values: Mapping[str, object], problems: list[str]) -> None:
         self._where, self._values, self._problems = where, values, problems
 
     def text(self, name: str) -> str:
-        found = self._values.get(name.lower(), "")
-        if not isinstance(found, str):
-            self._odd(name, "a text")
+        raw = self._values.get(name.lower(), "")
+        if not isinstance(raw, str):
+            self._report_wrong_type(name, "a text")
             return ""
-        return found
+        return raw
 
     def texts(self, name: str) -> dict[str, str]:
-        found = self._objects(name)
-        for odd in [key for key, inner in found.items() if not isinstance(inner, (str, NoneType))]:
-            self._odd(f"{odd} of {name}", "a text")
-        return {key: inner for key, inner in found.items() if isinstance(inner, str)}
+        entries = self._objects(name)
+        for odd in [key for key, inner in entries.items() if not isinstance(inner, (str, NoneType))]:
+            self._report_wrong_type(f"{odd} of {name}", "a text")
+        return {key: inner for key, inner in entries.items() if isinstance(inner, str)}
 
     def strings(self, name: str) -> tuple[str, ...]:
         values = self._values.get(name.lower(), [])
         if not isinstance(values, list):
-            self._odd(name, "a list")
+            self._report_wrong_type(name, "a list")
             return ()
         return tuple(text for text in values if isinstance(text, str))
 
     def proxies(self) -> dict[str, str]:
         try:
-            given = fields(self._objects("proxies").get("default") or {})
+            settings = fields(self._objects("proxies").get("default") or {})
         except ValueError:
-            given = {}
-        found = {f"{kind.upper()}_PROXY": given.get(f"{kind}proxy") for kind in ("http", "https", "no", "ftp", "all")}
-        return {name: text for name, text in found.items() if isinstance(text, str) and text}
+            settings = {}
+        variables = {
+            f"{kind.upper()}_PROXY": settings.get(f"{kind}proxy") for kind in ("http", "https", "no", "ftp", "all")
+        }
+        return {name: text for name, text in variables.items() if isinstance(text, str) and text}
 
     def auths(self) -> dict[str, dict[str, str]]:
-        made = {}
+        by_registry = {}
         for registry, entry in self._objects("auths").items():
             try:
-                given = fields(entry)
-                made[registry] = {key: inner for key, inner in given.items() if isinstance(inner, str) and inner}
-                if made[registry].get("auth"):
-                    made[registry] |= credentials(made[registry].pop("auth"))
+                entry_fields = fields(entry)
+                by_registry[registry] = {
+                    key: inner for key, inner in entry_fields.items() if isinstance(inner, str) and inner
+                }
+                if by_registry[registry].get("auth"):
+                    by_registry[registry] |= credentials(by_registry[registry].pop("auth"))
             except ValueError:
-                made[registry] = {"damaged": "yes"}
-                self._odd(f"{registry} of auths", "a user and a password")
-        return made
+                by_registry[registry] = {"damaged": "yes"}
+                self._report_wrong_type(f"{registry} of auths", "a user and a password")
+        return by_registry
 
     def _objects(self, name: str) -> dict[str, object]:
-        found = self._values.get(name.lower(), {})
-        if not isinstance(found, dict):
-            self._odd(name, "an object")
+        raw = self._values.get(name.lower(), {})
+        if not isinstance(raw, dict):
+            self._report_wrong_type(name, "an object")
             return {}
-        return found
+        return raw
 
-    def _odd(self, name: str, wanted: str) -> None:
-        self._problems.append(f"In {self._where}, {name} is not {wanted}: it is left out.")
+    def _report_wrong_type(self, name: str, expected: str) -> None:
+        self._problems.append(f"In {self._where}, {name} is not {expected}: it is left out.")
 
 
 def credentials(auth: str) -> dict[str, str]:
@@ -145,27 +149,27 @@ def value(data: bytes) -> object:
     """Parses the first JSON value of a file; returns ``None`` for an empty one. Raises ``ValueError`` with the position
     of an error."""
     text = data.decode("utf-8", "replace")
-    begin = len(text) - len(text.lstrip(" \t\r\n"))
-    if begin == len(text):
+    start = len(text) - len(text.lstrip(" \t\r\n"))
+    if start == len(text):
         return None
     try:
-        found, _ = json.JSONDecoder(parse_constant=_no_constant).raw_decode(text, begin)
+        parsed, _ = json.JSONDecoder(parse_constant=_no_constant).raw_decode(text, start)
     except json.JSONDecodeError as error:
         what = "it begins with a byte-order mark" if text.startswith("\ufeff") else error.msg.lower()
         raise ValueError(f"{what} (line {error.lineno})") from error
     except RecursionError as error:
         raise ValueError("it is nested too deeply") from error
-    return found
+    return parsed
 
 
-def fields(found: object) -> dict[str, object]:
+def fields(parsed: object) -> dict[str, object]:
     """Returns the fields of a JSON object, their names in lower case, without those that are ``null``. Raises
     ``ValueError`` for another value, ``null`` excepted."""
-    if found is None:
+    if parsed is None:
         return {}
-    if not isinstance(found, dict):
+    if not isinstance(parsed, dict):
         raise ValueError("it is not a JSON object")
-    return {name.lower(): inner for name, inner in found.items() if inner is not None}
+    return {name.lower(): inner for name, inner in parsed.items() if inner is not None}
 
 
 def _no_constant(name: str) -> object:
@@ -182,19 +186,19 @@ def _custom(text: str, problems: list[str]) -> dict[str, str]:
     except BadValue as error:
         pairs = [("", "", str(error))]
     if all(name.strip() and equals for name, equals, _ in pairs):
-        return {name.strip(): given for name, _, given in pairs}
+        return {name.strip(): header_value for name, _, header_value in pairs}
     problems.append('DOCKER_CUSTOM_HEADERS is not sent: it must be name=value,"name=a value, with a comma".')
     return {}
 
 
 def _sendable(headers: Mapping[str, str], problems: list[str]) -> dict[str, str]:
     """Spells header names as HTTP writes them: ``X-Team``."""
-    made: dict[str, str] = {}
+    valid: dict[str, str] = {}
     for name, text in headers.items():
         if not _NAME.match(name) or _CONTROL.search(text):
             problems.append(
                 f"The header {name!r} of docker's configuration is not sent: HTTP has no such name or value."
             )
         else:
-            made["-".join(part.capitalize() for part in name.split("-"))] = text.strip(" \t")
-    return {name: text for name, text in made.items() if name not in _OWN}
+            valid["-".join(part.capitalize() for part in name.split("-"))] = text.strip(" \t")
+    return {name: text for name, text in valid.items() if name not in _OWN}

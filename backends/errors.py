@@ -44,7 +44,7 @@ class Disconnected(BackendError):
     """The connection ended in the middle of an answer or a stream."""
 
 
-class BadAnswer(BackendError):
+class BadResponse(BackendError):
     """The engine's answer is unintelligible (not JSON, or not the expected JSON)."""
 
 
@@ -116,8 +116,8 @@ class HostKeyUnknown(HostKeyRefused):
     """No key of this host is known. ``key`` is the shown one as a line of OpenSSH (``ssh-ed25519 AAAA…``);
     ``known_as`` names other hosts that have the same key."""
 
-    def __init__(self, message: str, *, key: str, known_as: tuple[str, ...] = (), **shown: Any) -> None:
-        super().__init__(message, **shown)
+    def __init__(self, message: str, *, key: str, known_as: tuple[str, ...] = (), **details: Any) -> None:
+        super().__init__(message, **details)
         self.key, self.known_as = key, known_as
 
 
@@ -134,9 +134,9 @@ class HostKeyChanged(HostKeyRefused):
         file: str,
         line: int,
         known_as: tuple[str, ...] = (),
-        **shown: Any,
+        **details: Any,
     ) -> None:
-        super().__init__(message, **shown)
+        super().__init__(message, **details)
         self.old_fingerprint, self.old_algorithm = old_fingerprint, old_algorithm
         self.file, self.line, self.known_as = file, line, known_as
 

@@ -11,7 +11,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-_OURS = "dnet-tui"
+_APP_NAME = "dnet-tui"
 
 
 def home(environ: Mapping[str, str] | None = None) -> str:
@@ -28,14 +28,14 @@ def home(environ: Mapping[str, str] | None = None) -> str:
         return "/"
 
 
-def whole(path: str, environ: Mapping[str, str] | None = None) -> str:
+def expand(path: str, environ: Mapping[str, str] | None = None) -> str:
     """Expands ``~`` and ``~user`` in a path."""
     if path == "~" or path.startswith("~/"):
         return home(environ).rstrip("/") + path[1:] or "/"
     return os.path.expanduser(path)
 
 
-def short(path: str) -> str:
+def abbreviate(path: str) -> str:
     """Writes a path with ``~`` for the home folder."""
     own = home()
     return f"~{path[len(own) :]}" if own != "/" and path.startswith(f"{own}/") else path
@@ -44,7 +44,7 @@ def short(path: str) -> str:
 def config_file(environ: Mapping[str, str] | None = None) -> str:
     """Returns the configuration file: ``DNET_TUI_CONFIG``, else ``dnet-tui/config.toml`` in ``XDG_CONFIG_HOME``."""
     named = (os.environ if environ is None else environ).get("DNET_TUI_CONFIG", "")
-    return whole(named, environ) or os.path.join(_folder("XDG_CONFIG_HOME", ".config", environ), "config.toml")
+    return expand(named, environ) or os.path.join(_folder("XDG_CONFIG_HOME", ".config", environ), "config.toml")
 
 
 def state(environ: Mapping[str, str] | None = None) -> str:
@@ -60,26 +60,26 @@ def cache() -> str:
 def make_private(path: str) -> bool:
     """Makes a folder; returns whether it is this user's, and nobody else may write in it. Makes
     nothing in another user's folder, as ``HOME`` may be under sudo."""
-    above = os.path.dirname(path)
+    ancestor = os.path.dirname(path)
     try:
-        while not os.path.exists(above):
-            above = os.path.dirname(above)
-        if os.stat(above).st_uid != os.geteuid():
+        while not os.path.exists(ancestor):
+            ancestor = os.path.dirname(ancestor)
+        if os.stat(ancestor).st_uid != os.geteuid():
             return False
         os.makedirs(path, mode=0o700, exist_ok=True)
-        found = os.stat(path)
+        status = os.stat(path)
     except OSError:
         return False
-    return found.st_uid == os.geteuid() and not found.st_mode & 0o022
+    return status.st_uid == os.geteuid() and not status.st_mode & 0o022
 
 
 def _folder(variable: str, default: str, environ: Mapping[str, str] | None) -> str:
     named = (os.environ if environ is None else environ).get(variable, "")
     # The specification demands that relative paths are ignored.
-    return os.path.join(named if os.path.isabs(named) else os.path.join(home(environ), default), _OURS)
+    return os.path.join(named if os.path.isabs(named) else os.path.join(home(environ), default), _APP_NAME)
 
 
-def keep(path: str | os.PathLike[str], text: str) -> None:
+def write_private(path: str | os.PathLike[str], text: str) -> None:
     """Writes a file whole or not at all, and private from its first byte, as its folder. Raises ``OSError``."""
     path = os.fspath(path)
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
@@ -95,7 +95,7 @@ def keep(path: str | os.PathLike[str], text: str) -> None:
             os.unlink(new)
 
 
-def unwritable(path: str, error: OSError) -> str:
+def write_error_message(path: str, error: OSError) -> str:
     """Explains in a sentence that a file cannot be written; for one in the state folder, with the remedy."""
     folder = state()
     if not path.startswith(f"{folder}/"):

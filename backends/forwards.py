@@ -40,26 +40,26 @@ _TOOLS = ("socat", "nc", "bash")
 #: For bash, which closes no single direction: after the end of the input the rest of the output has half a minute.
 _BASH = 'exec 3<>"/dev/tcp/$0/$1" 4<&0; { cat <&4 >&3; sleep 30; kill $$; } & cat <&3; kill $!'
 #: Local ports below are the administrator's.
-_FREE = 1024
+_FIRST_UNPRIVILEGED_PORT = 1024
 
 
 def listeners(table: str) -> Mapping[int, tuple[str, ...]]:
     """Reads the addresses of each listening TCP port from ``/proc/net/tcp`` and ``tcp6``."""
-    found: dict[int, tuple[str, ...]] = {}
+    by_port: dict[int, tuple[str, ...]] = {}
     for text, port in re.findall(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) \S+ 0A ", table, re.MULTILINE):
         # The kernel prints words of four bytes in the order of the machine.
         raw = b"".join(bytes.fromhex(text[at : at + 8])[::-1] for at in range(0, len(text), 8))
         address = inet_ntop(AF_INET if len(raw) == 4 else AF_INET6, raw)
         if address != _DNS:
-            found[int(port, 16)] = (*found.get(int(port, 16), ()), address)
-    return found
+            by_port[int(port, 16)] = (*by_port.get(int(port, 16), ()), address)
+    return by_port
 
 
 class PortsSwapped(Unreachable):
     """Nothing in the container listens on the port, but something listens on the one that was given as local."""
 
 
-class Program:
+class RelayPipe:
     """Implements ``TcpPipe`` on a program that is connected to the port."""
 
     def __init__(self, session: ExecSession) -> None:
@@ -80,10 +80,10 @@ class Program:
 
 
 @dataclass(frozen=True, slots=True)
-class Way:
+class ForwardRoute:
     """Way into a container: its address as its node sees it, or a program beside the port."""
 
-    words: str
+    description: str
     address: str = ""
     command: tuple[str, ...] = ()
     on_node: bool = False
@@ -97,14 +97,14 @@ class Dialer:
 
     def __init__(self, cluster: Cluster, container: Container, port: int) -> None:
         self._cluster, self.container, self._port = cluster, container, port
-        self.way: Way | None = None
+        self.route: ForwardRoute | None = None
         self._attachment: tuple[str, Json] | None = None
         """The container, its process and its networks, for which ``way`` holds."""
 
     @property
-    def words(self) -> str:
+    def description(self) -> str:
         """How it reaches the container."""
-        return self.way.words if self.way is not None else ""
+        return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
         """Checks that the port is open without connecting to it, since a server may accept only one client. Returns how
@@ -120,26 +120,26 @@ class Dialer:
         addresses = await self._addresses(inspected)
         if addresses and any(address in addresses or ip_address(address).is_unspecified for address in bound):
             return _BY_NODE
-        self.way = await self._inside(pid, open_ports)
-        return self.way.words
+        self.route = await self._find_relay(pid, open_ports)
+        return self.route.description
 
     async def dial(self) -> TcpPipe:
         """Opens a connection, to the successor where the swarm has replaced the container. Raises ``BackendError`` with
         the reason why there is none."""
         self.container = successor(self._cluster.snapshot, self.container)
         inspected, pid = await self._inspect()
-        if self.way is not None:
+        if self.route is not None:
             with contextlib.suppress(BackendError):
-                return await self._by(self.way)
-            self.way = None  # it may listen elsewhere now
+                return await self._connect_via(self.route)
+            self.route = None  # it may listen elsewhere now
         for address in await self._addresses(inspected):
-            way = Way(_BY_NODE, address)
+            route = ForwardRoute(_BY_NODE, address)
             with contextlib.suppress(BackendError):
-                pipe = await self._by(way)
-                self.way = way
+                pipe = await self._connect_via(route)
+                self.route = route
                 return pipe
-        self.way = await self._inside(pid, await self._open_ports(pid))
-        return await self._by(self.way)
+        self.route = await self._find_relay(pid, await self._open_ports(pid))
+        return await self._connect_via(self.route)
 
     async def _inspect(self) -> tuple[dict[str, Json], str]:
         """Returns the container's description and its process ID. Raises ``NotFound`` where it does not run."""
@@ -150,18 +150,18 @@ class Dialer:
         pid = str(int(str(state.get("Pid") or 0)))
         attachment = (f"{self.container.id} {pid}", nested(inspected, "NetworkSettings", "Networks"))
         if attachment != self._attachment:  # its old address or process ID may be another container's by now
-            self.way, self._attachment = None, attachment
+            self.route, self._attachment = None, attachment
         return inspected, pid
 
-    async def _by(self, way: Way) -> TcpPipe:
+    async def _connect_via(self, route: ForwardRoute) -> TcpPipe:
         nodes, node_id = self._cluster.nodes, self.container.node_id
-        if way.address:
+        if route.address:
             assert nodes is not None
-            return await nodes.connect(node_id, way.address, self._port)
-        request = ExecRequest(way.command, tty=False)
-        if way.on_node and nodes is not None:
-            return Program(await nodes.shell(node_id, request))
-        return Program(await self._cluster.exec(self.container.key, request))
+            return await nodes.connect(node_id, route.address, self._port)
+        request = ExecRequest(route.command, tty=False)
+        if route.on_node and nodes is not None:
+            return RelayPipe(await nodes.shell(node_id, request))
+        return RelayPipe(await self._cluster.exec(self.container.key, request))
 
     async def _addresses(self, inspected: dict[str, Json]) -> list[str]:
         """Addresses that the node reaches the container by: those of bridges, not of overlays."""
@@ -169,14 +169,16 @@ class Dialer:
             return []
         if self.container.network_mode == "host":
             return ["127.0.0.1"]
-        ends = as_object(nested(inspected, "NetworkSettings", "Networks"))
-        found = [str(end["IPAddress"]) for end in ends.values() if isinstance(end, dict) and end.get("Gateway")]
+        endpoints = as_object(nested(inspected, "NetworkSettings", "Networks"))
+        addresses = [
+            str(end["IPAddress"]) for end in endpoints.values() if isinstance(end, dict) and end.get("Gateway")
+        ]
         with contextlib.suppress(BackendError):
             engine = await self._cluster.engine_at(self.container.node_id)
             gateway = await engine.call("GET", f"/networks/{_GATEWAY}")
-            end = as_object(nested(gateway, "Containers", self.container.id))
-            found.append(str(end.get("IPv4Address", "")).partition("/")[0])
-        return [address for address in found if address]
+            endpoint = as_object(nested(gateway, "Containers", self.container.id))
+            addresses.append(str(endpoint.get("IPv4Address", "")).partition("/")[0])
+        return [address for address in addresses if address]
 
     async def _open_ports(self, pid: str) -> Mapping[int, tuple[str, ...]] | None:
         """Returns the container's listeners; ``None`` where neither its node nor the container can list them."""
@@ -191,11 +193,11 @@ class Dialer:
                 table += await self._output("sh", "-c", _TABLES.format("self"))
         return listeners(table) if "local_address" in table else None
 
-    async def _inside(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> Way:
+    async def _find_relay(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> ForwardRoute:
         """Finds a program that reaches the port from inside. Raises ``Unreachable`` where nothing listens there, or no
         program is found."""
-        nodes, known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
-        if known and self._port not in open_ports:
+        nodes, ports_known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
+        if ports_known and self._port not in open_ports:
             others = listing([str(port) for port in sorted(open_ports)], 8)
             raise Unreachable(
                 f"Nothing in the container listens on TCP port {self._port}.",
@@ -208,11 +210,11 @@ class Dialer:
         with contextlib.suppress(BackendError):
             tool = (await self._output("sh", "-c", names)).strip().rpartition("/")[2]
             if tool in _TOOLS:
-                return Way(f"by {tool} in the container", command=_connecting(tool, address, self._port))
+                return ForwardRoute(f"by {tool} in the container", command=_relay_command(tool, address, self._port))
         if nodes is not None and (await nodes.run(self.container.node_id, "id -u")).stdout.strip() == b"0":
-            words = ("nsenter", "-t", pid, "-n", *_connecting("bash", address, self._port))
-            return Way("by its node, in the container's network", command=(shlex.join(words),), on_node=True)
-        where = f" is open on {address} only" if known else " is not reached from outside"
+            args = ("nsenter", "-t", pid, "-n", *_relay_command("bash", address, self._port))
+            return ForwardRoute("by its node, in the container's network", command=(shlex.join(args),), on_node=True)
+        where = f" is open on {address} only" if ports_known else " is not reached from outside"
         raise Unreachable(
             f"TCP port {self._port}{where}, and the image has none of {listing(_TOOLS)} to reach it from inside.",
             hint="A login as root on its node would do.",
@@ -221,7 +223,7 @@ class Dialer:
     async def _output(self, *command: str) -> str:
         """Runs a short command in the container; returns its output. Raises ``BackendError``, also past the limits."""
         session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
-        pipe, output = Program(session), b""
+        pipe, output = RelayPipe(session), b""
         try:
             async with asyncio.timeout(_COMMAND_TIMEOUT):
                 while data := await pipe.read():
@@ -235,7 +237,7 @@ class Dialer:
         return output.decode("utf-8", "replace")
 
 
-def _connecting(tool: str, address: str, port: int) -> tuple[str, ...]:
+def _relay_command(tool: str, address: str, port: int) -> tuple[str, ...]:
     if tool == "bash":
         return ("bash", "-c", _BASH, address, str(port))
     if tool == "nc":
@@ -255,7 +257,7 @@ class Forward:
     address: str
     """Address that it listens on here."""
     local: int
-    way: str = ""
+    route: str = ""
     """How it reaches the container, in words."""
     users: frozenset[int] | None = None
     """IDs of the users who may connect; ``None`` where that is not checked."""
@@ -265,7 +267,7 @@ class Forward:
     """Number of connections that were refused because of their user."""
     last_refused: bool = False
     """True if ``problem`` is such a refusal."""
-    now: int = 0
+    active: int = 0
     """Number of open connections."""
     total: int = 0
     sent: int = 0
@@ -274,7 +276,7 @@ class Forward:
     """Why the last connection failed; empty where it did not."""
 
     @property
-    def listens(self) -> str:
+    def listen_address(self) -> str:
         """``127.0.0.1:8080``."""
         return f"[{self.address}]:{self.local}" if ":" in self.address else f"{self.address}:{self.local}"
 
@@ -286,7 +288,7 @@ class Forward:
         return "every user of this machine" if self.loopback else "everyone who can reach this address"
 
 
-class _Counted(PlainPipe):
+class _CountingPipe(PlainPipe):
     """The local end of a connection: counts what passes."""
 
     def __init__(
@@ -327,18 +329,20 @@ class Forwards:
             raise Unreachable(lacking)
         container = await container_at(self._cluster, key)
         dialer = Dialer(self._cluster, container, port)
-        way = await dialer.check(local)
+        route = await dialer.check(local)
         id = next(self._ids)
 
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             await self._serve(id, dialer, reader, writer)
 
-        server = await _listen(serve, address, (local,) if local else (port if port >= _FREE else port + 8000, 0))
+        server = await _listen(
+            serve, address, (local,) if local else (port if port >= _FIRST_UNPRIVILEGED_PORT else port + 8000, 0)
+        )
         self._servers[id] = server
         bound = [listener.getsockname() for listener in server.sockets]
         loopback = all(ip_address(host).is_loopback for host, *_ in bound)
         users = peers.allowed_users() if loopback and peers.SUPPORTED and not all_users else None
-        self.open[id] = Forward(id, name, container.node_id, port, address, bound[0][1], way, users, loopback)
+        self.open[id] = Forward(id, name, container.node_id, port, address, bound[0][1], route, users, loopback)
         return self.open[id]
 
     def end(self, id: int) -> None:
@@ -353,15 +357,15 @@ class Forwards:
         for writer in tuple(self._clients):
             writer.close()
 
-    def _note(self, id: int, *, now: int = 0, total: int = 0, sent: int = 0, received: int = 0) -> None:
-        known = self.open.get(id)
-        if known is not None:
+    def _add_counts(self, id: int, *, active: int = 0, total: int = 0, sent: int = 0, received: int = 0) -> None:
+        forward = self.open.get(id)
+        if forward is not None:
             self.open[id] = replace(
-                known,
-                now=known.now + now,
-                total=known.total + total,
-                sent=known.sent + sent,
-                received=known.received + received,
+                forward,
+                active=forward.active + active,
+                total=forward.total + total,
+                sent=forward.sent + sent,
+                received=forward.received + received,
             )
 
     def _update(self, forward: Forward) -> None:
@@ -388,19 +392,21 @@ class Forwards:
             writer.transport.abort()
             return
         self._clients.add(writer)
-        self._note(id, now=1, total=1)
+        self._add_counts(id, active=1, total=1)
         pipe, problem = None, ""
         try:
             pipe = await dialer.dial()
-            await relay(_Counted(reader, writer, lambda sent, got: self._note(id, sent=sent, received=got)), pipe)
+            await relay(
+                _CountingPipe(reader, writer, lambda sent, got: self._add_counts(id, sent=sent, received=got)), pipe
+            )
         except BackendError as error:
             problem = f"{error} {error.hint}".strip()
         except OSError:
             pass  # either side broke it off
         finally:
-            self._note(id, now=-1)
+            self._add_counts(id, active=-1)
             if id in self.open:
-                self._update(replace(self.open[id], problem=problem, last_refused=False, way=dialer.words))
+                self._update(replace(self.open[id], problem=problem, last_refused=False, route=dialer.description))
             self._clients.discard(writer)
             writer.close()
             if pipe is not None:
@@ -429,34 +435,34 @@ async def _listen(
 async def container_at(cluster: Cluster, key: Key) -> Container:
     """Finds a container, or that of a task, which may not be listed yet. Raises ``BackendError``."""
     snapshot = cluster.snapshot
-    found = snapshot.containers.get(key.id)
+    container = snapshot.containers.get(key.id)
     task = snapshot.tasks.get(key.id) if key.kind is Kind.TASK else None
-    if found is None and task is not None and task.container_id:
+    if container is None and task is not None and task.container_id:
         engine = await cluster.engine_at(task.node_id)
         listed = await engine.list(Kind.CONTAINER, {"id": [task.container_id]})
-        found = next((one for one in listed if isinstance(one, Container)), None)
-    if found is None:
+        container = next((one for one in listed if isinstance(one, Container)), None)
+    if container is None:
         raise NotFound("The container is gone.", status=404)
-    return found
+    return container
 
 
-def runs(snapshot: Snapshot, container: Container) -> bool:
+def is_running(snapshot: Snapshot, container: Container) -> bool:
     """Tells whether a container, or the one that has taken its place, has not stopped."""
-    now = snapshot.containers.get(successor(snapshot, container).id)
-    return now is not None and now.state in ("running", "paused")
+    current = snapshot.containers.get(successor(snapshot, container).id)
+    return current is not None and current.state in ("running", "paused")
 
 
 def successor(snapshot: Snapshot, container: Container) -> Container:
     """Finds the container that has taken the place of a task's one that was replaced; else returns the same."""
-    now = snapshot.containers.get(container.id)
-    place = container.name.removesuffix(f".{container.task_id}")
-    if not container.task_id or (now is not None and now.state == "running"):
+    current = snapshot.containers.get(container.id)
+    slot_name = container.name.removesuffix(f".{container.task_id}")
+    if not container.task_id or (current is not None and current.state == "running"):
         return container
     return next(
         (
             other
             for other in snapshot.containers.values()
-            if other.state == "running" and other.task_id and other.name.removesuffix(f".{other.task_id}") == place
+            if other.state == "running" and other.task_id and other.name.removesuffix(f".{other.task_id}") == slot_name
         ),
         container,
     )

@@ -23,9 +23,9 @@ from backends.own_container import Part
 from backends.transport.pipe import PlainPipe, TcpPipe
 
 #: Bytes that are kept of each stream; the rest is only counted.
-_CAP = 256 * 1024
+_MAX_OUTPUT = 256 * 1024
 #: Seconds that a connection to another program may take.
-_CONNECT_LIMIT = 3.0
+_CONNECT_TIMEOUT = 3.0
 
 
 def _python() -> str:
@@ -34,18 +34,18 @@ def _python() -> str:
 
 
 async def _start(command: str, *, stdin: int, stderr: int) -> subprocess.Process:
-    words = own_container.host_command(command) if own_container.inside() else ["sh", "-c", command]
+    args = own_container.host_command(command) if own_container.inside() else ["sh", "-c", command]
     # The programs for the nodes take our own Python where this machine has none.
     environ = {**os.environ, "DNET_TUI_PYTHON": _python()}
     try:
         return await asyncio.create_subprocess_exec(
-            *words, stdin=stdin, stdout=subprocess.PIPE, stderr=stderr, env=environ, start_new_session=True
+            *args, stdin=stdin, stdout=subprocess.PIPE, stderr=stderr, env=environ, start_new_session=True
         )
     except OSError as error:
         raise Unreachable(f"sh cannot be started here: {error.strerror}.", original=str(error)) from error
 
 
-async def run_here(command: str, limit: float) -> Completed:
+async def run_local(command: str, limit: float) -> Completed:
     """Runs ``command`` with ``sh`` as our own user. Raises ``TimedOut`` after ``limit`` seconds."""
     process = await _start(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
     assert process.stdout is not None
@@ -65,24 +65,24 @@ async def run_here(command: str, limit: float) -> Completed:
 
 
 async def _read(stream: asyncio.StreamReader) -> tuple[bytes, int]:
-    kept, lost = bytearray(), 0
+    output, lost = bytearray(), 0
     while data := await stream.read(65536):
-        room = _CAP - len(kept)
-        kept += data[:room]
-        lost += max(0, len(data) - room)
-    return bytes(kept), lost
+        remaining = _MAX_OUTPUT - len(output)
+        output += data[:remaining]
+        lost += max(0, len(data) - remaining)
+    return bytes(output), lost
 
 
-async def connect_here(host: str, port: int) -> TcpPipe:
+async def connect_local(host: str, port: int) -> TcpPipe:
     """Opens a TCP connection from this machine. Raises ``Unreachable``."""
     try:
-        async with asyncio.timeout(_CONNECT_LIMIT):
+        async with asyncio.timeout(_CONNECT_TIMEOUT):
             return PlainPipe(*await asyncio.open_connection(host, port))
     except OSError as error:
         raise Unreachable(f"{host}:{port} is not reached: {error.strerror or 'no answer'}.") from error
 
 
-class Here:
+class LocalMachine:
     """Implements ``backends.joining.machine.Machine``."""
 
     sudo = False
@@ -91,7 +91,7 @@ class Here:
         self.name, self.python = name, _python()
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
-        return await run_here(command, limit)
+        return await run_local(command, limit)
 
     async def start(self, command: str) -> LocalSession:
         process = await _start(command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
@@ -136,7 +136,7 @@ class LocalSession:
         await self._process.wait()
 
 
-def elsewhere(endpoint: str, engine: EngineInfo | None, host: str, needs: Part = Part.PROCESSES) -> str:
+def why_not_local(endpoint: str, engine: EngineInfo | None, host: str, needs: Part = Part.PROCESSES) -> str:
     """Returns the reason why an engine is not on this machine, whose name is ``host``; empty where it is, or is not
     connected yet. A socket may be forwarded here from another machine (``ssh -L``), or into a container: the engine's
     own name tells. ``needs`` is the part of the host without which our own container is another machine."""
@@ -152,7 +152,7 @@ def elsewhere(endpoint: str, engine: EngineInfo | None, host: str, needs: Part =
 
 #: Seconds that a shell has to end by itself after its terminal was closed.
 _GRACE = 1.0
-_PIECE = 65536
+_READ_SIZE = 65536
 
 
 def login_shell() -> str:
@@ -161,8 +161,8 @@ def login_shell() -> str:
         named = pwd.getpwuid(os.getuid()).pw_shell
     except KeyError:
         named = ""
-    found = (path for path in (os.environ.get("SHELL", ""), named) if path and os.access(path, os.X_OK))
-    return next(found, "/bin/sh")
+    candidates = (path for path in (os.environ.get("SHELL", ""), named) if path and os.access(path, os.X_OK))
+    return next(candidates, "/bin/sh")
 
 
 def _login(command: str) -> tuple[str, list[str]]:
@@ -170,8 +170,8 @@ def _login(command: str) -> tuple[str, list[str]]:
     if own_container.inside():
         find = 'SHELL=$(getent passwd "$(id -u)" | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/sh; export SHELL'
         find += "; locale -a 2>/dev/null | grep -qi '^c.utf' || unset LANG"  # the image's is C.UTF-8
-        words = own_container.host_command(f'{find}; exec "$SHELL" {shlex.join(["-c", command]) if command else "-l"}')
-        return words[0], words
+        args = own_container.host_command(f'{find}; exec "$SHELL" {shlex.join(["-c", command]) if command else "-l"}')
+        return args[0], args
     shell = login_shell()
     # A dash before its name marks a login shell (login(1)).
     name = f"-{os.path.basename(shell)}"
@@ -200,7 +200,7 @@ class LocalShell:
     async def read(self) -> bytes:
         while not self._closed:
             try:
-                return os.read(self._master, _PIECE)
+                return os.read(self._master, _READ_SIZE)
             except BlockingIOError:
                 self._readable.clear()
                 await self._readable.wait()

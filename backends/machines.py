@@ -14,12 +14,12 @@ from backends.contexts import EndpointSpec
 from backends.errors import BackendError
 from backends.model import Node
 from backends.ssh.channels import open_tcp
-from backends.ssh.pool import Pool
+from backends.ssh.pool import SshPool
 from backends.ssh.questions import Questions
 from backends.ssh.report import Reach
-from backends.ssh.resolve import Resolution, Resolver
+from backends.ssh.resolve import Resolution, TargetResolver
 from backends.ssh.shell import open_shell, run_on
-from backends.ssh.target import NodeMapping, Target
+from backends.ssh.target import NodeMapping, SshTarget
 from backends.transport.pipe import TcpPipe
 from backends.transport.ssh import SshTransport, transport_of
 
@@ -27,9 +27,9 @@ _log = logging.getLogger(__name__)
 
 #: Open files that a swarm of any size may take: up to eight for each node. With the usual limit of 1024, a hundred
 #: nodes would be too many.
-_FILES = 65_536
+_MAX_OPEN_FILES = 65_536
 #: From so many nodes on, garbage is collected only after so many new objects, for so many seconds.
-_MANY, _RARELY, _CONNECTING = 50, 50_000, 5.0
+_MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class Machines:
@@ -43,12 +43,12 @@ class Machines:
         mappings: Mapping[str, NodeMapping] | None = None,
         sudo: bool = False,
     ) -> None:
-        _more_files()
-        self.pool = Pool(questions)
-        self.told: Callable[[], None] = lambda: None
+        _raise_file_limit()
+        self.pool = SshPool(questions)
+        self.on_change: Callable[[], None] = lambda: None
         """Called after each change of a node's reach or of the user's questions."""
-        self.pool.answers.on_change(lambda: self.told())
-        self.resolver = Resolver(mappings=mappings)
+        self.pool.answers.on_change(lambda: self.on_change())
+        self.resolver = TargetResolver(mappings=mappings)
         self.first: Transport | None = None
         self.sudo = sudo
         """True if ``sudo -n docker`` may be tried where a mapping leaves it open."""
@@ -56,44 +56,46 @@ class Machines:
 
     def first_transport(self, spec: EndpointSpec) -> SshTransport:
         """Creates the transport to the engine we are started on, sharing connections and questions with the nodes."""
-        made = transport_of(spec, self.pool, self.resolver, sudo=self.sudo)
-        self.first = made
-        return made
+        transport = transport_of(spec, self.pool, self.resolver, sudo=self.sudo)
+        self.first = transport
+        return transport
 
     def transport(
         self,
         node: Node,
-        known: Callable[[], Node],
+        current_node: Callable[[], Node],
         on_return: Callable[[], None],
-        twin: Callable[[], bool] = lambda: False,
+        has_duplicate_name: Callable[[], bool] = lambda: False,
     ) -> SshTransport:
         """Creates a transport for a node, not opened yet. ``known`` returns the node's present state when it is opened,
         and ``twin`` tells whether another one has the same host name; ``on_return`` is called when a lost connection is
         back."""
 
         async def resolve() -> Resolution:
-            return await self._resolve(self.resolver, known(), twin())
+            return await self._resolve(self.resolver, current_node(), has_duplicate_name())
 
-        made = SshTransport(resolve, self.pool, endpoint=f"ssh://{node.name}", sudo=self.sudo, on_return=on_return)
-        made.told = lambda: self.told()
-        self._transports[node.id] = made
-        if len(self._transports) == _MANY:
-            _collect_rarely()
-        return made
+        transport = SshTransport(
+            resolve, self.pool, endpoint=f"ssh://{node.name}", sudo=self.sudo, on_reconnect=on_return
+        )
+        transport.on_change = lambda: self.on_change()
+        self._transports[node.id] = transport
+        if len(self._transports) == _MANY_NODES:
+            _relax_gc()
+        return transport
 
     async def test(self, node: Node, mapping: NodeMapping) -> Reach:
         """Tests how a node would be reached with a mapping; connections in use stay. Since the user asked for it,
         refused logins are tried once more."""
-        resolver = Resolver(mappings={node.id: mapping})
-        found: Resolution | None = None
+        resolver = TargetResolver(mappings={node.id: mapping})
+        resolution: Resolution | None = None
 
         async def resolve() -> Resolution:
-            nonlocal found
-            if found is None:
-                found = await self._resolve(resolver, node)
-                for target in found.targets:
+            nonlocal resolution
+            if resolution is None:
+                resolution = await self._resolve(resolver, node)
+                for target in resolution.targets:
                     self.pool.allow(target)
-            return found
+            return resolution
 
         transport = SshTransport(resolve, self.pool, endpoint=f"ssh://{node.name}", sudo=self.sudo)
         try:
@@ -118,7 +120,7 @@ class Machines:
         transport = self._transports.get(node_id)
         return transport.sudo if transport is not None else self.sudo
 
-    def target(self, node_id: str) -> Target | None:
+    def target(self, node_id: str) -> SshTarget | None:
         """Returns the working login to a node; ``None`` if there is none yet."""
         transport = self._transports.get(node_id)
         return transport.link.target if transport is not None and transport.link is not None else None
@@ -130,49 +132,49 @@ class Machines:
         if transport is not None:
             await transport.allow()
 
-    async def shell(self, target: Target, request: ExecRequest) -> ExecSession:
+    async def shell(self, target: SshTarget, request: ExecRequest) -> ExecSession:
         """Opens a login shell, or runs ``request.command``, on the machine. Raises ``BackendError``."""
         term = "xterm-256color" if request.tty else ""
         return await open_shell(self.pool, target, command=" ".join(request.command), size=request.size, term=term)
 
-    async def run(self, target: Target, command: str, limit: float) -> Completed:
+    async def run(self, target: SshTarget, command: str, limit: float) -> Completed:
         """Runs one command on the machine to its end. Raises ``BackendError``."""
         return await run_on(self.pool, target, command, limit=limit)
 
-    async def connect(self, target: Target, host: str, port: int) -> TcpPipe:
+    async def connect(self, target: SshTarget, host: str, port: int) -> TcpPipe:
         """Opens a TCP connection from the machine. Raises ``BackendError``."""
         async with self.pool.lease(target) as link:  # the node's engine holds the connection open from then on
             return await open_tcp(link, host, port)
 
-    async def _resolve(self, resolver: Resolver, node: Node, twin: bool = False) -> Resolution:
+    async def _resolve(self, resolver: TargetResolver, node: Node, twin: bool = False) -> Resolution:
         return await resolver.node(
             node.hostname,
             node.address,
             node_id=node.id,
             manager_address=node.manager.address.rpartition(":")[0] if node.manager else "",
             via=self.first_login(),
-            twin=twin,
+            duplicate_name=twin,
         )
 
-    def first_login(self) -> Target | None:
+    def first_login(self) -> SshTarget | None:
         """Returns the login to the engine we are started on; ``None`` where that is not over SSH."""
         link = self.first.link if isinstance(self.first, SshTransport) else None
         return link.target if link is not None else None
 
 
-def _collect_rarely() -> None:
+def _relax_gc() -> None:
     """Holds the collector back while nodes are connected: each brings a thousand objects that stay, and looking through
     them again and again finds nothing."""
     before = gc.get_threshold()
-    if 0 < before[0] < _RARELY:
-        gc.set_threshold(_RARELY)
-        asyncio.get_running_loop().call_later(_CONNECTING, gc.set_threshold, *before)
+    if 0 < before[0] < _GC_THRESHOLD:
+        gc.set_threshold(_GC_THRESHOLD)
+        asyncio.get_running_loop().call_later(_GC_RELAX_SECONDS, gc.set_threshold, *before)
 
 
-def _more_files() -> None:
+def _raise_file_limit() -> None:
     """Raises this process's limit of open files, as far as the system allows."""
     with contextlib.suppress(OSError, ValueError):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        wanted = _FILES if hard == resource.RLIM_INFINITY else min(hard, _FILES)
-        if soft != resource.RLIM_INFINITY and soft < wanted:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+        limit = _MAX_OPEN_FILES if hard == resource.RLIM_INFINITY else min(hard, _MAX_OPEN_FILES)
+        if soft != resource.RLIM_INFINITY and soft < limit:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))

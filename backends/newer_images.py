@@ -18,11 +18,11 @@ from backends.model import Container, Image, Service
 from backends.state.wording import short_image
 
 #: Seconds that a registry may take, and how many are asked at once.
-_LIMIT, _AT_ONCE = 20.0, 6
+_TIMEOUT, _CONCURRENCY = 20.0, 6
 
 
 @dataclass(frozen=True, slots=True)
-class Compared:
+class ImageComparison:
     """What a registry says of an image in use."""
 
     name: str
@@ -34,35 +34,35 @@ class Compared:
     """Why it cannot be told, as a sentence part."""
 
 
-async def compare(cluster: Cluster, things: Collection[Service | Container | Image]) -> tuple[Compared, ...]:
+async def compare(cluster: Cluster, objects: Collection[Service | Container | Image]) -> tuple[ImageComparison, ...]:
     """Compares what is in use with what the registries have under the same tags now."""
-    gate = asyncio.Semaphore(_AT_ONCE)
+    gate = asyncio.Semaphore(_CONCURRENCY)
 
-    async def one(thing: Service | Container | Image) -> Compared:
-        name = (thing.moving_tag or thing.name) if isinstance(thing, Image) else thing.name
-        image = with_tag(short_image(name if isinstance(thing, Image) else thing.image))
+    async def compare_one(obj: Service | Container | Image) -> ImageComparison:
+        name = (obj.moving_tag or obj.name) if isinstance(obj, Image) else obj.name
+        image = with_tag(short_image(name if isinstance(obj, Image) else obj.image))
         try:
             async with gate:
-                used, problem = await _digests(cluster, thing, image)
+                used, problem = await _digests(cluster, obj, image)
                 if not used:
-                    return Compared(name, image, problem=problem)
-                return Compared(name, image, newer=await _of_registry(cluster, image) not in used)
+                    return ImageComparison(name, image, problem=problem)
+                return ImageComparison(name, image, newer=await _registry_digest(cluster, image) not in used)
         except BadCommand as error:
-            return Compared(name, image, problem=error.errors[0].sentence.rstrip("."))
+            return ImageComparison(name, image, problem=error.errors[0].message.rstrip("."))
         except BackendError as error:
-            return Compared(name, image, problem=str(error).rstrip("."))
+            return ImageComparison(name, image, problem=str(error).rstrip("."))
 
-    return tuple(await asyncio.gather(*map(one, things)))
+    return tuple(await asyncio.gather(*map(compare_one, objects)))
 
 
-async def _digests(cluster: Cluster, thing: Service | Container | Image, name: str) -> tuple[set[str], str]:
+async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str) -> tuple[set[str], str]:
     """The digests that the image in use has in the repository of ``name``, and what to say where there are none."""
-    if isinstance(thing, Service):
-        return {thing.image.partition("@")[2]} - {""}, "it was deployed without a digest"
-    engine = await cluster.engine_at(thing.node_id)
-    details = await engine.call("GET", f"/images/{segment(thing.image_id)}/json?manifests=1")
+    if isinstance(obj, Service):
+        return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest"
+    engine = await cluster.engine_at(obj.node_id)
+    details = await engine.call("GET", f"/images/{segment(obj.image_id)}/json?manifests=1")
     image = Image(
-        image_id=thing.image_id,
+        image_id=obj.image_id,
         tags=tuple(map(str, nested(details, "RepoTags") or ())),
         digests=tuple(map(str, nested(details, "RepoDigests") or ())),
     )
@@ -71,11 +71,11 @@ async def _digests(cluster: Cluster, thing: Service | Container | Image, name: s
     in_containerd = nested(details, "Descriptor") or any(text.endswith(f"@{image.image_id}") for text in image.digests)
     if digests or not in_containerd:
         return digests, "its image is of no registry"
-    digests = {image.image_id} if _may_ask(details, image, name) else set()
+    digests = {image.image_id} if _may_query_registry(details, image, name) else set()
     return digests, "nothing shows that its image came from a registry, so none was asked"
 
 
-def _may_ask(details: Json, image: Image, name: str) -> bool:
+def _may_query_registry(details: Json, image: Image, name: str) -> bool:
     """Decides for an image of the containerd store, where built images have a digest too. A name without a registry
     means Docker Hub, which must not learn the names of private images."""
     pulls = nested(details, "Identity", "Pull") or ()
@@ -88,8 +88,10 @@ def _may_ask(details: Json, image: Image, name: str) -> bool:
     return partial and not pulls and set(map(repository, image.tags)) <= {repository(name)}
 
 
-async def _of_registry(cluster: Cluster, image: str) -> str:
+async def _registry_digest(cluster: Cluster, image: str) -> str:
     """The digest that a tag stands for now."""
     headers = {"X-Registry-Auth": await asyncio.to_thread(registry_auth, image)}
     path = f"/distribution/{image_segments(image)}/json"
-    return str(nested(await cluster.engine.call("GET", path, headers=headers, timeout=_LIMIT), "Descriptor", "digest"))
+    return str(
+        nested(await cluster.engine.call("GET", path, headers=headers, timeout=_TIMEOUT), "Descriptor", "digest")
+    )

@@ -65,10 +65,10 @@ def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
 def _from_proc(peer: Address, local: Address) -> tuple[int, int] | None:
     """Searches the tables of all sockets for user and inode."""
     for table in ("tcp", "tcp6"):
-        ends = [_in_table(address, ipv6=table == "tcp6") for address in (peer, local)]
+        endpoints = [_in_table(address, ipv6=table == "tcp6") for address in (peer, local)]
         with contextlib.suppress(OSError), open(f"/proc/self/net/{table}", encoding="ascii") as file:
             for fields in map(str.split, file):
-                if fields[1:3] == ends:
+                if fields[1:3] == endpoints:
                     return int(fields[7]), int(fields[9])
     return None
 

@@ -13,11 +13,11 @@ _CONTROL = re.compile(r"[\x01-\x09\x0b-\x1f\x7f-\x9f]")
 _ESCAPED = re.compile(r"[\x01-\x1f\x7f-\x9f'\\]")
 
 
-def quote(word: str) -> str:
+def quote(argument: str) -> str:
     """Quotes one argument. One with control characters is written as ``$'…'``."""
-    if not _CONTROL.search(word):
-        return shlex.quote(word)
-    return f"$'{_ESCAPED.sub(_escape, word)}'"
+    if not _CONTROL.search(argument):
+        return shlex.quote(argument)
+    return f"$'{_ESCAPED.sub(_escape, argument)}'"
 
 
 def quote_path(path: str) -> str:
@@ -25,9 +25,9 @@ def quote_path(path: str) -> str:
     return f"~/{quote(path[2:])}" if path.startswith("~/") else quote(path)
 
 
-def join(words: Iterable[str]) -> str:
+def join(arguments: Iterable[str]) -> str:
     """Quotes an argument list."""
-    return " ".join(map(quote, words))
+    return " ".join(map(quote, arguments))
 
 
 def command_line(start: LiteralString, *arguments: str | int) -> str:

@@ -167,7 +167,7 @@ _BARE_LOGIN = re.compile(
 _ACL_RULES = r"""(?i:\b(?:set)?user)["']?,? ++[^\s>]{1,256}+ ++["']?on["']?,? ++(?:[^\s>;|]{1,256}+ ++){0,5}+"""
 _BEFORE_ACL_PASSWORD = re.compile(rf"{_ACL_RULES}(?:>\S++ ++)*+\Z")
 #: Secrets that are known by their form; the first group stays.
-_BY_FORM = (
+_BY_FORMAT = (
     re.compile(r"()SWM(?:TKN|KEY)-[\w-]++"),
     re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
     re.compile(rf"""({_ACL_RULES}["'\\]?>)[^\s"']++(?: ++>[^\s"']++)*+"""),
@@ -206,7 +206,7 @@ def is_secret_name(name: str) -> bool:
 def redacted_text(text: str, *, is_argument: bool = False) -> str:
     """Replaces secrets by ``***``: values of secret names (``a=b``, ``"a": "b"``, ``--a b``), passwords in addresses,
     join tokens and private keys. With ``is_argument`` the text is one argument, so a space need not end a value."""
-    for pattern in _BY_FORM:
+    for pattern in _BY_FORMAT:
         text = pattern.sub(rf"\1{HIDDEN}", text)
     if "@" in text:
         text = _WORD_WITH_AT.sub(_without_login, text)
@@ -221,7 +221,7 @@ def redacted_value(name: str, value: str) -> str:
     return redacted_text(value, is_argument=True)
 
 
-def redacted_word(word: str) -> str:
+def redacted_argument(word: str) -> str:
     """Redacts one argument. The value of ``NAME=value`` and ``--option=NAME=value`` reaches to its end."""
     option = _OPTION_WITH_EQUALS.match(word)
     for start in (0, option.end()) if option else (0,):
@@ -231,11 +231,11 @@ def redacted_word(word: str) -> str:
     return redacted_text(word, is_argument=True)
 
 
-def redacted_words(words: Iterable[str], program: Sequence[str] = ()) -> list[str]:
+def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) -> list[str]:
     """Redacts an argument list, including the word that follows ``--password`` and the like. ``program`` is an
     entrypoint that they are passed to: it decides which short options take a password."""
     options, result, hide = _Options(), list[str](), False
-    for word in (*program, *words):
+    for word in (*program, *arguments):
         before = "".join(f"{earlier[-_LOOK_BACK:]} " for earlier in result[-_MAX_WORDS_BEFORE:])
         hide = hide or any(match.end() == len(before) for match in _BEFORE_SECRET.finditer(before))
         if hide and not word.startswith("--") and not _is_port_mapping(result[-1], word):
@@ -245,7 +245,7 @@ def redacted_words(words: Iterable[str], program: Sequence[str] = ()) -> list[st
         is_acl_password = word.startswith(">") and len(word) > 1 and _BEFORE_ACL_PASSWORD.search(before)
         option = ">" if is_acl_password else options.attached(word)
         is_secret = option and not _is_port_mapping(option, word[len(option) :])
-        result.append(f"{option}{HIDDEN}" if is_secret else redacted_word(word))
+        result.append(f"{option}{HIDDEN}" if is_secret else redacted_argument(word))
         hide = bool(_NAME.fullmatch(word)) and options.takes_secret(word)
         options.note(word, before.rstrip(" ").endswith(_SEPARATORS))
     return result[len(program) :]
@@ -258,8 +258,8 @@ def redacted_body(body: Any, field: str = "") -> Any:
     if field in _SECRET_FIELDS and body:
         return HIDDEN
     if isinstance(body, list | tuple):
-        if field in _COMMAND_FIELDS and _is_words(body):
-            return redacted_words(body)
+        if field in _COMMAND_FIELDS and _is_argument_list(body):
+            return redacted_arguments(body)
         return [redacted_body(member) for member in body]
     return redacted_text(body) if isinstance(body, str) else body
 
@@ -268,14 +268,14 @@ def _redacted_member(parent: Mapping[str, Any], key: str, field: str) -> Any:
     value = parent[key]
     if field in _MAP_FIELDS and isinstance(value, str):
         return redacted_value(key, value)
-    if key in ("Args", "Cmd") and _is_words(value):  # their program is in another field
+    if key in ("Args", "Cmd") and _is_argument_list(value):  # their program is in another field
         program = parent.get("Command") or parent.get("Entrypoint") or [parent.get("Path", "")]
-        if _is_words(program):
-            return redacted_words(value, program)
+        if _is_argument_list(program):
+            return redacted_arguments(value, program)
     return redacted_body(value, key)
 
 
-def _is_words(value: Any) -> bool:
+def _is_argument_list(value: Any) -> bool:
     return isinstance(value, list | tuple) and all(isinstance(word, str) for word in value)
 
 
@@ -300,10 +300,10 @@ class _Options:
         self._may_log_in = False
         self._program = self._previous = ""
 
-    def note(self, word: str, begins_command: bool) -> None:
+    def note(self, word: str, starts_command: bool) -> None:
         program = "" if self._previous in _NAME_OPTIONS else word.rpartition("/")[2]
         self._previous = word
-        if (begins_command or self._program == "sshpass") and _OTHER_PROGRAMS.fullmatch(program):
+        if (starts_command or self._program == "sshpass") and _OTHER_PROGRAMS.fullmatch(program):
             self._short, self._attached, self._program = set(), set(), ""
         if program in _SHORT_OPTIONS:
             self._short.update(_SHORT_OPTIONS[program])
@@ -372,14 +372,14 @@ def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
         options.note(f"/{name[0]}" if before.endswith("/") else name[0], before.rstrip(" ").endswith(_SEPARATORS))
 
 
-def _value_of(name: re.Match[str], options: _Options, begins_argument: bool) -> tuple[int, int]:
+def _value_of(name: re.Match[str], options: _Options, starts_argument: bool) -> tuple[int, int]:
     """Returns the span of the secret that a name introduces; an empty one if there is none."""
     text, word, (start, end) = name.string, name[0], name.span()
     option = options.attached(text[start : end + 2]) if word[0] == "-" else ""
     if option and not (option == word and _SPACE.match(text, end)):
         first, last = _value_at(text, start + len(option))
         return (0, 0) if _is_port_mapping(option, text[first:last]) else (first, last)
-    if is_secret_name(word) and (span := _named_value(name, begins_argument)):
+    if is_secret_name(word) and (span := _named_value(name, starts_argument)):
         return span
     if options.takes_secret(word) and (separator := _SPACE.match(text, end)):
         first, last = _value_at(text, separator.end())
@@ -387,7 +387,7 @@ def _value_of(name: re.Match[str], options: _Options, begins_argument: bool) -> 
     return 0, 0
 
 
-def _named_value(name: re.Match[str], begins_argument: bool) -> tuple[int, int] | None:
+def _named_value(name: re.Match[str], starts_argument: bool) -> tuple[int, int] | None:
     """Returns the span of the value that a secret name is given in a shell, a header or a configuration file."""
     text, word, (start, end) = name.string, name[0], name.span()
     if _KEY_ATTRIBUTE.match(text, start):
@@ -400,7 +400,7 @@ def _named_value(name: re.Match[str], begins_argument: bool) -> tuple[int, int] 
             return _rest_of_line(text, value)  # an item in YAML, or INI
         if line and start and text.startswith(" ", value):
             return _rest_of_line(text, value + 1)
-        return _assigned_value(text, start, value, begins_argument)
+        return _assigned_value(text, start, value, starts_argument)
     if separator := _QUOTED_KEY.match(text, end):
         return (0, 0) if text.startswith("{", separator.end()) else _value_at(text, separator.end())
     if (separator := _NEXT_ARGUMENT.match(text, end)) and _CALL_START.search(text, max(start - 8, 0), start):
@@ -441,7 +441,7 @@ def _indented_lines(text: str, start: int, indent: str) -> tuple[int, int]:
     return start, end
 
 
-def _assigned_value(text: str, name: int, start: int, begins_argument: bool) -> tuple[int, int]:
+def _assigned_value(text: str, name: int, start: int, starts_argument: bool) -> tuple[int, int]:
     """Returns the span of the value at ``start``, given the argument that the name at ``name`` stands in."""
     if text[start : start + 1] in "'\"":
         return _value_at(text, start)
@@ -451,7 +451,7 @@ def _assigned_value(text: str, name: int, start: int, begins_argument: bool) -> 
     if opening and _OPTION_WITH_EQUALS.fullmatch(opening["lead"]):  # '--env=NAME=a b'
         return start, _value_at(text, opening.start())[1]
     first, end = _value_at(text, start)
-    if first == start and text.startswith(" ", end) and (opening or begins_argument):  # 'user=u,password=a b,vers=3'
+    if first == start and text.startswith(" ", end) and (opening or starts_argument):  # 'user=u,password=a b,vers=3'
         rest = _FIELD[opening[0][0] if opening else ""].match(text, end)
         end = rest.end() if rest else end
     return first, end

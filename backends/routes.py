@@ -15,17 +15,17 @@ from pathlib import Path
 from typing import Protocol
 
 from backends.api import Cluster
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
 from backends.errors import BackendError
-from backends.local_machine import elsewhere
+from backends.local_machine import why_not_local
 from backends.model import Link, LinkState, Node, Snapshot
 from backends.own_container import Part
-from backends.routes_text import COMMAND, FILES, Interface, Told, sections, told
+from backends.routes_text import COMMAND, FILES, HostInterface, RouteTable, parse_routes, sections
 
 _log = logging.getLogger(__name__)
 
 #: Seconds for which an answer is valid.
-KEPT = 60.0
+CACHE_TTL = 60.0
 #: Limit in seconds for one node, and maximum of nodes asked at once.
 LIMIT, AT_ONCE = 8.0, 16
 
@@ -38,9 +38,9 @@ class NodeRoutes:
     """Empty on a plain engine."""
     node: str
     """Host name."""
-    routes: tuple[Route, ...] = ()
-    interfaces: tuple[Interface, ...] = ()
-    way_out: str = ""
+    routes: tuple[SubnetRoute, ...] = ()
+    interfaces: tuple[HostInterface, ...] = ()
+    default_interface: str = ""
     """Interface of its default route."""
 
 
@@ -55,7 +55,7 @@ class KnownRoutes:
     """Seconds since the epoch; ``None`` is never."""
 
     @property
-    def routes(self) -> tuple[Route, ...]:
+    def routes(self) -> tuple[SubnetRoute, ...]:
         """Routes of all machines."""
         return tuple(route for machine in self.machines for route in machine.routes)
 
@@ -67,26 +67,26 @@ class RouteSource(Protocol):
     """Source of routes."""
 
     @property
-    def seen(self) -> KnownRoutes:
+    def cached(self) -> KnownRoutes:
         """Routes that are known without asking."""
 
-    async def look(self, *, anew: bool = False) -> KnownRoutes:
+    async def fetch(self, *, force: bool = False) -> KnownRoutes:
         """Asks all nodes if the known answers are older than a minute, or ``anew``. Never raises ``BackendError``."""
 
 
-def machine_of(node_id: str, node: str, said: Told) -> NodeRoutes:
+def machine_of(node_id: str, node: str, table: RouteTable) -> NodeRoutes:
     """Assigns a machine's answer to a node of the swarm."""
-    routes = tuple(Route(line.subnet, node, line.interface, node_id, line.direct) for line in said.routes)
-    return NodeRoutes(node_id, node, routes, said.interfaces, said.way_out)
+    routes = tuple(SubnetRoute(line.subnet, node, line.interface, node_id, line.direct) for line in table.routes)
+    return NodeRoutes(node_id, node, routes, table.interfaces, table.default_interface)
 
 
-def read_here(root: Path = Path("/")) -> Told:
+def read_local(root: Path = Path("/")) -> RouteTable:
     """Reads this machine's routes, as our own network namespace has them."""
     files = {name: _text(root / "proc/net" / name) for name in FILES}
     rows = []
     for path in sorted((root / "sys/class/net").glob("*")):
         rows += [f"/sys/class/net/{path.name}/{what}:{_text(path / what).strip()}" for what in ("mtu", "operstate")]
-    return told({**files, "net": "\n".join(rows)})
+    return parse_routes({**files, "net": "\n".join(rows)})
 
 
 def _text(path: Path) -> str:
@@ -96,7 +96,7 @@ def _text(path: Path) -> str:
         return ""
 
 
-class RouteBook:
+class RouteCache:
     """Routes of one session's cluster."""
 
     def __init__(
@@ -104,60 +104,60 @@ class RouteBook:
         cluster: Cluster,
         *,
         clock: Callable[[], float] = time.time,
-        here: Callable[[], Told] = read_here,
+        local: Callable[[], RouteTable] = read_local,
         host: Callable[[], str] = lambda: _text(Path("/proc/sys/kernel/hostname")).strip(),
         limit: float = LIMIT,
     ) -> None:
         """``here`` reads this machine, ``host`` is its name, ``limit`` is in seconds for each node."""
-        self._cluster, self._clock, self._here, self._host, self._limit = cluster, clock, here, host, limit
-        self._seen = KnownRoutes()
-        self._asking: asyncio.Task[KnownRoutes] | None = None
+        self._cluster, self._clock, self._read_local, self._host, self._limit = cluster, clock, local, host, limit
+        self._cached = KnownRoutes()
+        self._pending: asyncio.Task[KnownRoutes] | None = None
 
     @property
-    def seen(self) -> KnownRoutes:
-        return self._seen
+    def cached(self) -> KnownRoutes:
+        return self._cached
 
-    async def look(self, *, anew: bool = False) -> KnownRoutes:
-        at = self._seen.at
-        if not anew and at is not None and 0 <= self._clock() - at < KEPT:
-            return self._seen
-        if self._asking is None or self._asking.done():
-            self._asking = asyncio.get_running_loop().create_task(self._ask(), name="routes")
-        return await asyncio.shield(self._asking)
+    async def fetch(self, *, force: bool = False) -> KnownRoutes:
+        at = self._cached.at
+        if not force and at is not None and 0 <= self._clock() - at < CACHE_TTL:
+            return self._cached
+        if self._pending is None or self._pending.done():
+            self._pending = asyncio.get_running_loop().create_task(self._query_all(), name="routes")
+        return await asyncio.shield(self._pending)
 
-    async def _ask(self) -> KnownRoutes:
+    async def _query_all(self) -> KnownRoutes:
         snapshot = self._cluster.snapshot
         gate = asyncio.Semaphore(AT_ONCE)
 
-        async def one(node: Node) -> NodeRoutes | str:
+        async def query_node(node: Node) -> NodeRoutes | str:
             async with gate:
                 return await self._node(node, snapshot)
 
         nodes = sorted(snapshot.nodes.values(), key=lambda node: (node.id != snapshot.node_id, node.name))
-        found: list[tuple[str, NodeRoutes | str]]
+        results: list[tuple[str, NodeRoutes | str]]
         if nodes:
-            found = list(zip((n.name for n in nodes), await asyncio.gather(*map(one, nodes)), strict=True))
+            results = list(zip((n.name for n in nodes), await asyncio.gather(*map(query_node, nodes)), strict=True))
         else:
             name = (snapshot.engine.name if snapshot.engine is not None else "") or "this machine"
             over_ssh = self._cluster.nodes is not None and self._cluster.nodes.over_ssh
-            found = [(name, await (self._asked("", name) if over_ssh else self._own("", name)))]
-        machines = tuple(answer for _, answer in found if isinstance(answer, NodeRoutes))
-        missing = tuple((name, answer) for name, answer in found if isinstance(answer, str))
-        self._seen = KnownRoutes(machines, missing, self._clock())
-        return self._seen
+            results = [(name, await (self._query_over_ssh("", name) if over_ssh else self._query_local("", name)))]
+        machines = tuple(result for _, result in results if isinstance(result, NodeRoutes))
+        missing = tuple((name, result) for name, result in results if isinstance(result, str))
+        self._cached = KnownRoutes(machines, missing, self._clock())
+        return self._cached
 
     async def _node(self, node: Node, snapshot: Snapshot) -> NodeRoutes | str:
         nodes = self._cluster.nodes
         if node.id == snapshot.node_id and not (nodes is not None and nodes.over_ssh):
-            return await self._own(node.id, node.name)
+            return await self._query_local(node.id, node.name)
         if nodes is None:
             return "not asked: other nodes are left alone"
         if node.state == "down":
             return "down, not asked"
-        why = _why(snapshot.links.get(node.id), snapshot.links)
-        return why or await self._asked(node.id, node.name)
+        why = _skip_reason(snapshot.links.get(node.id), snapshot.links)
+        return why or await self._query_over_ssh(node.id, node.name)
 
-    async def _asked(self, node_id: str, name: str) -> NodeRoutes | str:
+    async def _query_over_ssh(self, node_id: str, name: str) -> NodeRoutes | str:
         """Asks a machine over SSH; the empty ID is that of a plain engine which is itself reached so."""
         nodes = self._cluster.nodes
         if nodes is None:
@@ -170,20 +170,20 @@ class RouteBook:
         except BackendError as error:
             _log.debug("the routes of %s: %s", name, error)
             return _short(str(error), name)
-        said = told(sections(done.stdout.decode("ascii", "replace")))
-        if not said.interfaces and not said.routes:
+        table = parse_routes(sections(done.stdout.decode("ascii", "replace")))
+        if not table.interfaces and not table.routes:
             return "its routes cannot be read"
-        return machine_of(node_id, name, said)
+        return machine_of(node_id, name, table)
 
-    async def _own(self, node_id: str, name: str) -> NodeRoutes | str:
+    async def _query_local(self, node_id: str, name: str) -> NodeRoutes | str:
         """Reads this machine, if the engine is on it: a forwarded socket belongs to another one."""
-        why = elsewhere(self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), Part.NETWORK)
+        why = why_not_local(self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), Part.NETWORK)
         if why:
             return f"not asked: {why}"
-        return machine_of(node_id, name, await asyncio.to_thread(self._here))
+        return machine_of(node_id, name, await asyncio.to_thread(self._read_local))
 
 
-def _why(link: Link | None, links: Mapping[str, Link]) -> str:
+def _skip_reason(link: Link | None, links: Mapping[str, Link]) -> str:
     """Returns the known reason why a node cannot be asked."""
     if link is None or link.state in (LinkState.LIVE, LinkState.CONNECTING):
         return ""
@@ -192,5 +192,5 @@ def _why(link: Link | None, links: Mapping[str, Link]) -> str:
 
 def _short(text: str, name: str) -> str:
     """Shortens a sentence for the end of a row: ``host key changed``."""
-    words = text.removeprefix(f"{name}: ").strip().rstrip(".")
-    return f"not asked: {words[:1].lower()}{words[1:]}" if words else ""
+    reason = text.removeprefix(f"{name}: ").strip().rstrip(".")
+    return f"not asked: {reason[:1].lower()}{reason[1:]}" if reason else ""

@@ -21,7 +21,7 @@ _REJECT, _LOCAL_FLAG = 0x0200, 0x80000000
 
 
 @dataclass(frozen=True, slots=True)
-class Interface:
+class HostInterface:
     """Interface, loopback excepted."""
 
     name: str
@@ -43,56 +43,56 @@ class RouteLine:
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class RouteTable:
     """Answer of one machine."""
 
     routes: tuple[RouteLine, ...] = ()
-    interfaces: tuple[Interface, ...] = ()
-    way_out: str = ""
+    interfaces: tuple[HostInterface, ...] = ()
+    default_interface: str = ""
     """Interface of the default route; empty where there is none."""
 
 
 def sections(text: str) -> dict[str, str]:
     """Splits the answer to :data:`COMMAND` by the names of its sections."""
-    found: dict[str, list[str]] = {}
+    by_name: dict[str, list[str]] = {}
     rows: list[str] = []
     for row in text.splitlines():
         if row.startswith("== "):
-            rows = found.setdefault(row[3:].strip(), [])
+            rows = by_name.setdefault(row[3:].strip(), [])
         else:
             rows.append(row)
-    return {name: "\n".join(part) for name, part in found.items()}
+    return {name: "\n".join(part) for name, part in by_name.items()}
 
 
-def told(files: Mapping[str, str]) -> Told:
+def parse_routes(files: Mapping[str, str]) -> RouteTable:
     """Parses all sections; a missing or odd one counts as empty."""
-    four, out = _routes4(files.get("route", ""))
-    six = _routes6(files.get("ipv6_route", ""))
-    routes = tuple(dict.fromkeys([*four, *six]))
-    return Told(routes, _interfaces(files, routes), out)
+    ipv4, default_interface = _routes4(files.get("route", ""))
+    ipv6 = _routes6(files.get("ipv6_route", ""))
+    routes = tuple(dict.fromkeys([*ipv4, *ipv6]))
+    return RouteTable(routes, _interfaces(files, routes), default_interface)
 
 
 def _routes4(text: str) -> tuple[list[RouteLine], str]:
     rows = [row.split() for row in text.splitlines()[1:]]
     rows = [row for row in rows if len(row) > 7]
-    order = _order(row[7] for row in rows)
-    found, out = [], ""
+    order = _byte_order(row[7] for row in rows)
+    routes, default_interface = [], ""
     for row in rows:
         try:
-            network = IPv4Network((_four(row[1], order), str(_four(row[7], order))))
+            network = IPv4Network((_parse_ipv4(row[1], order), str(_parse_ipv4(row[7], order))))
             flags, direct = int(row[3], 16), int(row[2], 16) == 0
         except ValueError:
             continue
         if flags & _REJECT or network.is_loopback or row[0] == "lo":
             continue
         if not network.prefixlen:
-            out = out or row[0]
+            default_interface = default_interface or row[0]
         else:
-            found.append(RouteLine(str(network), row[0], direct))
-    return found, out
+            routes.append(RouteLine(str(network), row[0], direct))
+    return routes, default_interface
 
 
-def _order(masks: Iterable[str]) -> str:
+def _byte_order(masks: Iterable[str]) -> str:
     """Guesses the byte order of the numbers, which is the kernel's own: only in the right one masks have no gaps."""
     for mask in masks:
         try:
@@ -105,12 +105,12 @@ def _order(masks: Iterable[str]) -> str:
     return "little"
 
 
-def _four(text: str, order: str) -> IPv4Address:
+def _parse_ipv4(text: str, order: str) -> IPv4Address:
     return IPv4Address(int.from_bytes(bytes.fromhex(text), "big" if order == "big" else "little"))
 
 
 def _routes6(text: str) -> list[RouteLine]:
-    found = []
+    routes = []
     for row in (line.split() for line in text.splitlines()):
         if len(row) < 10:
             continue
@@ -121,16 +121,16 @@ def _routes6(text: str) -> list[RouteLine]:
             continue
         local = network.is_link_local or network.is_multicast or network.prefixlen in (0, 128)
         if not local and row[9] != "lo" and not flags & (_REJECT | _LOCAL_FLAG):
-            found.append(RouteLine(str(network), row[9], direct))
-    return found
+            routes.append(RouteLine(str(network), row[9], direct))
+    return routes
 
 
-def _interfaces(files: Mapping[str, str], routes: Sequence[RouteLine]) -> tuple[Interface, ...]:
+def _interfaces(files: Mapping[str, str], routes: Sequence[RouteLine]) -> tuple[HostInterface, ...]:
     addresses: dict[str, list[str]] = {}
-    near = [(IPv4Network(r.subnet), r.interface) for r in routes if r.direct and ":" not in r.subnet]
+    connected = [(IPv4Network(r.subnet), r.interface) for r in routes if r.direct and ":" not in r.subnet]
     for text in dict.fromkeys(_LOCAL.findall(files.get("fib_trie", ""))):
         address = ip_address(text)
-        holding = [(net, name) for net, name in near if address in net]
+        holding = [(net, name) for net, name in connected if address in net]
         if holding and not address.is_loopback:
             net, name = max(holding, key=lambda pair: pair[0].prefixlen)
             addresses.setdefault(name, []).append(f"{address}/{net.prefixlen}")
@@ -143,16 +143,18 @@ def _interfaces(files: Mapping[str, str], routes: Sequence[RouteLine]) -> tuple[
                 continue
             if not six.is_link_local:
                 addresses.setdefault(row[5], []).append(f"{six}/{length}")
-    more: dict[str, dict[str, str]] = {}
+    attributes: dict[str, dict[str, str]] = {}
     for name, what, value in _NET.findall(files.get("net", "")):
-        more.setdefault(name, {})[what] = value
-    names = dict.fromkeys([*more, *addresses, *(r.interface for r in routes)])
+        attributes.setdefault(name, {})[what] = value
+    names = dict.fromkeys([*attributes, *addresses, *(r.interface for r in routes)])
     return tuple(
-        Interface(
+        HostInterface(
             name,
             tuple(addresses.get(name, ())),
-            int(more.get(name, {}).get("mtu", "0")) if more.get(name, {}).get("mtu", "0").isdecimal() else 0,
-            more.get(name, {}).get("operstate", "up") != "down",
+            int(attributes.get(name, {}).get("mtu", "0"))
+            if attributes.get(name, {}).get("mtu", "0").isdecimal()
+            else 0,
+            attributes.get(name, {}).get("operstate", "up") != "down",
         )
         for name in names
         if name != "lo"

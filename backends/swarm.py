@@ -16,19 +16,19 @@ from backends.api import Engine, ExecRequest, ExecSession, Interest, Transport
 from backends.cluster import FIRST_INTEREST, EngineCluster
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable
-from backends.local_machine import Here, connect_here, elsewhere, open_local_shell, run_here
+from backends.local_machine import LocalMachine, connect_local, open_local_shell, run_local, why_not_local
 from backends.model import Changes, Key, Kind, LinkState, Node
 from backends.own_container import Part
 from backends.transport.base import transport_for
 
 if TYPE_CHECKING:
     from backends.api import Completed
-    from backends.joining.over_ssh import SshWays
-    from backends.joining.ways import Ways
+    from backends.joining.connector import HostConnector
+    from backends.joining.over_ssh import SshHostConnector
     from backends.machines import Machines
     from backends.ssh.questions import Question, Questions
     from backends.ssh.report import Reach
-    from backends.ssh.target import NodeMapping, Target
+    from backends.ssh.target import NodeMapping, SshTarget
     from backends.transport.pipe import TcpPipe
 
 _log = logging.getLogger(__name__)
@@ -36,9 +36,9 @@ _log = logging.getLogger(__name__)
 #: Kinds that each node has of its own: a screen that shows them needs all engines. ``ENGINE`` stands for itself.
 PER_NODE = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.ENGINE})
 #: Seconds that a request waits for a node's connection, unless the user has to answer first.
-WAIT = 20.0
+CONNECT_TIMEOUT = 20.0
 #: Seconds in which changes of the nodes' reach are gathered.
-TOGETHER = 0.05
+REACH_DEBOUNCE = 0.05
 
 
 class SwarmCluster(EngineCluster):
@@ -57,23 +57,23 @@ class SwarmCluster(EngineCluster):
         Without ``reach`` the other nodes are ignored."""
         super().__init__(engine, interest=interest)
         self._machines_of, self._engine_for, self._reach = machines, engine_for, reach
-        self._made: Machines | None = None
-        self._ways: SshWays | None = None
-        self._known: set[str] = set()
-        self._all = self._meeting = False
+        self._machines_instance: Machines | None = None
+        self._connector: SshHostConnector | None = None
+        self._connected: set[str] = set()
+        self._connect_all = self._syncing = False
         self._leaving: set[asyncio.Task[None]] = set()
-        self._telling: asyncio.TimerHandle | None = None
+        self._notify_timer: asyncio.TimerHandle | None = None
         self.subscribe(self._changed)
 
     @property
     def _machines(self) -> Machines:
         """SSH machines, created on first use."""
-        if self._made is None:
-            self._made = self._machines_of()
-            self._made.told = self._reach_changed
-        return self._made
+        if self._machines_instance is None:
+            self._machines_instance = self._machines_of()
+            self._machines_instance.on_change = self._reach_changed
+        return self._machines_instance
 
-    def bring(self) -> None:
+    def init_ssh(self) -> None:
         """Creates the SSH machines at once: the first engine is reached over SSH, and its questions must be shown."""
         _ = self._machines
 
@@ -86,18 +86,18 @@ class SwarmCluster(EngineCluster):
 
     @property
     def over_ssh(self) -> bool:
-        return self._made is not None and self._made.first_login() is not None
+        return self._machines_instance is not None and self._machines_instance.first_login() is not None
 
     @property
     def local(self) -> bool:
-        return not self.over_ssh and not self._elsewhere()
+        return not self.over_ssh and not self._why_not_local()
 
-    def _elsewhere(self, needs: Part = Part.PROCESSES) -> str:
-        return elsewhere(self.engine.endpoint, self.snapshot.engine, gethostname(), needs)
+    def _why_not_local(self, needs: Part = Part.PROCESSES) -> str:
+        return why_not_local(self.engine.endpoint, self.snapshot.engine, gethostname(), needs)
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        return self._made.pool.answers.waiting if self._made is not None else ()
+        return self._machines_instance.pool.answers.waiting if self._machines_instance is not None else ()
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
         self._machines.resolver.mappings = mappings
@@ -109,19 +109,19 @@ class SwarmCluster(EngineCluster):
         return await self._machines.test(node, mapping)
 
     def reach(self, node_id: str) -> Reach | None:
-        return self._made.reach(node_id) if self._made is not None else None
+        return self._machines_instance.reach(node_id) if self._machines_instance is not None else None
 
     def watch(self, interest: Interest) -> None:
         """Sets the data that the screen needs; the first that every node has of its own, as its load, connects all."""
         super().watch(interest)
-        if self._reach and not self._all and (interest.load or interest.traffic or interest.kinds & PER_NODE):
-            self._all = True
-            self._meet()
+        if self._reach and not self._connect_all and (interest.load or interest.traffic or interest.kinds & PER_NODE):
+            self._connect_all = True
+            self._sync_nodes()
 
     def retry(self) -> None:
         """Tries lost connections now; refused ones stay refused."""
-        if self._made is not None:
-            self._made.pool.wake()
+        if self._machines_instance is not None:
+            self._machines_instance.pool.wake()
         super().retry()
 
     async def try_again(self, node_id: str) -> None:
@@ -129,20 +129,22 @@ class SwarmCluster(EngineCluster):
         node = self.snapshot.nodes.get(node_id)
         if node is None or node_id == self.snapshot.node_id:
             return
-        if node_id not in self._known:
+        if node_id not in self._connected:
             self._connect(node)
             return
         await self._machines.allow(node_id)
         self.feed_retry(node_id)
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        await self._need(self._node_of(key))
+        await self._ensure_connected(self._node_of(key))
         return await super().exec(key, request)
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
         if node_id == self.snapshot.node_id and self.local:
             command = " ".join(request.command)
-            return await (open_local_shell(command, size=request.size) if request.tty else Here().start(command))
+            return await (
+                open_local_shell(command, size=request.size) if request.tty else LocalMachine().start(command)
+            )
         return await self._machines.shell(await self._target(node_id), request)
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
@@ -160,92 +162,92 @@ class SwarmCluster(EngineCluster):
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
         if node_id == self.snapshot.node_id and self.local:
-            return await run_here(command, limit)
+            return await run_local(command, limit)
         return await self._machines.run(await self._target(node_id), command, limit)
 
     async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
-        if node_id == self.snapshot.node_id and not self.over_ssh and not self._elsewhere(Part.NETWORK):
-            return await connect_here(host, port)
+        if node_id == self.snapshot.node_id and not self.over_ssh and not self._why_not_local(Part.NETWORK):
+            return await connect_local(host, port)
         return await self._machines.connect(await self._target(node_id), host, port)
 
     async def aclose(self) -> None:
         await super().aclose()
-        if self._telling is not None:
-            self._telling.cancel()
+        if self._notify_timer is not None:
+            self._notify_timer.cancel()
         for task in tuple(self._leaving):
             task.cancel()
-        if self._made is None:
+        if self._machines_instance is None:
             return
         try:
             async with asyncio.timeout(3):
-                if self._ways is not None:
-                    await self._ways.aclose()
-                await self._made.pool.close()
+                if self._connector is not None:
+                    await self._connector.aclose()
+                await self._machines_instance.pool.close()
         except TimeoutError:
             _log.warning("SSH connections did not end in time")
 
     def _reach_changed(self) -> None:
         """Gathers changes, since hundreds of connections being opened report each step."""
-        if self._telling is None:
-            self._telling = asyncio.get_running_loop().call_later(TOGETHER, self._tell_reach)
+        if self._notify_timer is None:
+            self._notify_timer = asyncio.get_running_loop().call_later(REACH_DEBOUNCE, self._notify_reach)
 
-    def _tell_reach(self) -> None:
-        self._telling = None
-        self._store.tell(Changes(links=True))
+    def _notify_reach(self) -> None:
+        self._notify_timer = None
+        self._store.notify(Changes(links=True))
 
-    def ways(self) -> Ways:
-        from backends.joining.over_ssh import SshWays
+    def host_connector(self) -> HostConnector:
+        from backends.joining.over_ssh import SshHostConnector
 
         if not self._reach:
             raise Unreachable("Other machines are not reached from here: SSH is off.")
-        if self._ways is None:
-            self._ways = SshWays(self, self._machines, self._engine_for, self._machines.sudo)
-        return self._ways
+        if self._connector is None:
+            self._connector = SshHostConnector(self, self._machines, self._engine_for, self._machines.sudo)
+        return self._connector
 
     # -- nodes come and go ------------------------------------------------------------------------------
 
     def _changed(self, changes: Changes) -> None:
         if Kind.NODE in changes.kinds or changes.links:
-            self._meet()
+            self._sync_nodes()
 
-    def _meet(self) -> None:
+    def _sync_nodes(self) -> None:
         """Connects to new nodes, and closes the connections to those that have left the swarm."""
         snapshot = self.snapshot
         if snapshot.engine is None or (snapshot.in_swarm and Kind.NODE not in snapshot.listed):
             return
-        if self._meeting:
+        if self._syncing:
             return  # each node added is reported, which leads here again
         # The engine we were started on is not connected a second time, even if another one answers there now.
         others = snapshot.nodes.keys() - {snapshot.node_id}
-        if others == self._known:
+        if others == self._connected:
             return
-        if self._all:
-            self._meeting = True
+        if self._connect_all:
+            self._syncing = True
             try:
                 for node in snapshot.nodes.values():
-                    if node.id in others and node.id not in self._known:
+                    if node.id in others and node.id not in self._connected:
                         self._connect(node)
             finally:
-                self._meeting = False
-        for gone in self._known - others:
-            self._known.discard(gone)
-            self._machines.forget(gone)
-            task = asyncio.get_running_loop().create_task(self.remove(gone), name=f"leave {gone[:12]}")
+                self._syncing = False
+        for node_id in self._connected - others:
+            self._connected.discard(node_id)
+            self._machines.forget(node_id)
+            task = asyncio.get_running_loop().create_task(self.remove(node_id), name=f"leave {node_id[:12]}")
             self._leaving.add(task)
             task.add_done_callback(self._leaving.discard)
 
     def _connect(self, node: Node) -> None:
         node_id = node.id
-        self._known.add(node_id)
+        self._connected.add(node_id)
         transport = self._machines.transport(
             node,
             lambda: self.snapshot.nodes.get(node_id, node),
             lambda: self.feed_retry(node_id),
-            lambda: self._has_twin(node_id),
+            lambda: self._has_duplicate_name(node_id),
         )
         self.add(node_id, self._engine_for(transport))
 
-    def _has_twin(self, node_id: str) -> bool:
+    def _has_duplicate_name(self, node_id: str) -> bool:
         """Tells whether another node has the same host name, as machines have that were cloned from one image."""
         nodes = self.snapshot.nodes
         mine = nodes.get(node_id)
@@ -261,20 +263,20 @@ class SwarmCluster(EngineCluster):
             return snapshot.tasks[key.id].node_id
         return ""
 
-    async def _need(self, node_id: str) -> None:
+    async def _ensure_connected(self, node_id: str) -> None:
         """Waits until a node's engine has answered, or has failed to."""
         snapshot = self.snapshot
         if not self._reach or not node_id or node_id == snapshot.node_id or node_id not in snapshot.nodes:
             return
-        if node_id not in self._known:
+        if node_id not in self._connected:
             self._connect(snapshot.nodes[node_id])
         while True:
             try:
-                async with asyncio.timeout(WAIT):
-                    await self._settled(node_id)
+                async with asyncio.timeout(CONNECT_TIMEOUT):
+                    await self._wait_for_link(node_id)
                     break
             except TimeoutError:
-                if self._asking(node_id):
+                if self._awaits_prompt(node_id):
                     continue  # the user may take hours; callers cancel if they do not want to wait
                 name = snapshot.nodes[node_id].name
                 raise Unreachable(f"{name} does not answer yet.", hint="t tries again.") from None
@@ -282,31 +284,31 @@ class SwarmCluster(EngineCluster):
         if link is not None and link.state is not LinkState.LIVE:
             raise Unreachable(f"{snapshot.nodes[node_id].name}: {link.problem}", hint=link.hint)
 
-    def _asking(self, node_id: str) -> bool:
+    def _awaits_prompt(self, node_id: str) -> bool:
         """Tells whether a node waits for an answer of the user."""
         reach = self.reach(node_id)
         return reach is not None and reach.link is not None and reach.link.phase == "asking"
 
-    async def _target(self, node_id: str) -> Target:
+    async def _target(self, node_id: str) -> SshTarget:
         """Returns the target of a node, preferring the one that its transport uses."""
         node = self.snapshot.nodes.get(node_id)
         if node_id == self.snapshot.node_id:  # empty on a plain engine
-            way = self._machines.first_login() if self.over_ssh else None
-            if way is None:
+            login = self._machines.first_login() if self.over_ssh else None
+            if login is None:
                 name = node.name if node is not None else "This engine's machine"
                 if self.engine.endpoint.startswith("unix:") and (lacking := own_container.hint(Part.PROCESSES)):
                     raise Unreachable(lacking)
-                why = self._elsewhere()
+                why = self._why_not_local()
                 raise Unreachable(f"{name} is not this machine: {why}.", hint="-H ssh://HOST reaches it as a machine.")
-            return way
+            return login
         if node is None:
             raise Unreachable("This node is not in the swarm any more.")
-        if node_id not in self._known:
+        if node_id not in self._connected:
             self._connect(node)
         target = self._machines.target(node_id)
         if target is None:
             try:
-                await self._need(node_id)
+                await self._ensure_connected(node_id)
             except BackendError:
                 # The engine may refuse us although the machine does not.
                 target = self._machines.target(node_id)
@@ -333,18 +335,18 @@ def open_swarm(
     """Creates the swarm behind an endpoint, not connected yet. ``first`` creates the client of the endpoint's own
     engine, ``engine_for`` those of other nodes; ``mappings`` are the user's, ``sudo`` permits trying ``sudo -n docker``
     there; without ``reach`` the other nodes are ignored. Raises ``BackendError`` for an invalid endpoint."""
-    made: list[Machines] = []
+    instances: list[Machines] = []
 
     def machines() -> Machines:
-        if not made:
+        if not instances:
             from backends.machines import Machines
 
-            made.append(Machines(questions=questions, mappings=mappings(), sudo=sudo))
-        return made[0]
+            instances.append(Machines(questions=questions, mappings=mappings(), sudo=sudo))
+        return instances[0]
 
     transport: Transport = machines().first_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
     engine = (first or engine_for)(transport)
     cluster = SwarmCluster(engine, machines=machines, engine_for=engine_for, interest=interest, reach=reach)
-    if made:
-        cluster.bring()
+    if instances:
+        cluster.init_ssh()
     return cluster

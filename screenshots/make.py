@@ -19,22 +19,22 @@ time.tzset()
 from backends.engine.client import SdkEngine  # noqa: E402 - the zone comes first
 from backends.fake import ThreadedFakeServer  # noqa: E402
 from backends.fake.demo_routes import DemoRoutes  # noqa: E402
-from backends.fake.joining import ways_of  # noqa: E402
+from backends.fake.joining import demo_host_connector  # noqa: E402
 from screenshots.cells import draw, fonts  # noqa: E402
 from tui.actions.keys.keymap import Keymap  # noqa: E402
 from tui.actions.line.history import CommandHistory  # noqa: E402
 from tui.actions.registry import ACTIONS  # noqa: E402
-from tui.app import DnetApp, Look  # noqa: E402
+from tui.app import Appearance, DnetApp  # noqa: E402
 from tui.config import AlarmSettings  # noqa: E402
 from tui.demo import DemoCluster, DemoTransport  # noqa: E402
 from tui.frame.session import ContextRow, Session  # noqa: E402
-from tui.look.tokens import Choice, Depth  # noqa: E402
-from tui.places import Place  # noqa: E402
+from tui.locations import Location  # noqa: E402
+from tui.look.tokens import ColorMode, Depth  # noqa: E402
 
 HERE = Path(__file__).parent
 
 
-DARK = Choice()
+DARK = ColorMode()
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +45,7 @@ class Shot:
     view: str
     keys: tuple[str, ...] = ()
     size: tuple[int, int] = (160, 48)
-    choice: Choice = DARK
+    choice: ColorMode = DARK
     ascii: bool = False
 
 
@@ -62,13 +62,13 @@ BUSY = ("testing every hop", "asking ", "examining ")
 SHOTS: tuple[Shot, ...] = (
     Shot("overview-160x48", "overview"),
     Shot("overview-80x24", "overview", size=SMALL),
-    Shot("overview-160x48-light", "overview", choice=Choice(dark=False)),
+    Shot("overview-160x48-light", "overview", choice=ColorMode(dark=False)),
     Shot("services-160x48", "services", ("G",)),
     Shot("services-200x60", "services", ("G",), (200, 60)),
     Shot("services-120x36", "services", ("G",), (120, 36)),
     Shot("services-80x24", "services", ("G",), SMALL),
-    Shot("services-160x48-nocolor-ascii", "services", ("G",), choice=Choice(Depth.MONO), ascii=True),
-    Shot("services-160x48-16-colours", "services", ("G",), choice=Choice(Depth.C16)),
+    Shot("services-160x48-nocolor-ascii", "services", ("G",), choice=ColorMode(Depth.MONO), ascii=True),
+    Shot("services-160x48-16-colours", "services", ("G",), choice=ColorMode(Depth.C16)),
     Shot("tasks-160x48", "services", ("slash", *"shop_worker", "enter", "enter")),
     Shot("nodes-160x48", "nodes", ("j", "j", "j")),
     Shot("networks-160x48", "networks", ("j", "j")),
@@ -121,8 +121,8 @@ class NoComposer:
     def contexts(self) -> Sequence[ContextRow]:
         return ()
 
-    def theme(self, name: str) -> Choice:
-        return Choice()
+    def theme(self, name: str) -> ColorMode:
+        return ColorMode()
 
 
 class Running(DemoTransport):
@@ -156,10 +156,10 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
         endpoint="the built-in demo",
         demo=True,
         clock=Still(now),
-        ways=lambda: ways_of(cluster),
+        host_connector=lambda: demo_host_connector(cluster),
     )
-    look = Look(choice=shot.choice, ascii=shot.ascii)
-    app = DnetApp(session, NoComposer(), Keymap(ACTIONS), start=Place(shot.view), look=look)
+    look = Appearance(choice=shot.choice, ascii=shot.ascii)
+    app = DnetApp(session, NoComposer(), Keymap(ACTIONS), start=Location(shot.view), appearance=look)
     async with app.run_test(size=shot.size) as pilot:
         await _settle(app, pilot)
         for key in shot.keys:

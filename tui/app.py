@@ -23,39 +23,39 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.views import PAGE_IDS
 from tui.bridge import INTERVAL, Bridge, Frame
 from tui.frame.driver import FrameDriver
-from tui.frame.session import Composer, Session
+from tui.frame.session import Session, SessionFactory
 from tui.frame.states import demo_reason, no_engine
+from tui.locations import Location
 from tui.look.themes import install
-from tui.look.tokens import Choice, palette
-from tui.places import Place
+from tui.look.tokens import ColorMode, palette
 from tui.screens.main import MainScreen
 from tui.screens.painting import paint_now
 from tui.start.takeover import Takeover
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.terminal.clipboard import wrapped
 from tui.widgets.paint import Painter
 
 _log = logging.getLogger(__name__)
 #: Errors of ours that are survived one after the other; a screen that fails at each painting would never end.
-_PATIENCE = 20
+_MAX_ERRORS = 20
 #: Seconds after the start at which alarms begin, and memory is tidied once; before that the first list is made.
-SETTLE = 2.0
+STARTUP_DELAY = 2.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Look:
+class Appearance:
     """Look on the terminal: colours, symbols and frame rate."""
 
-    choice: Choice = field(default_factory=Choice)
+    choice: ColorMode = field(default_factory=ColorMode)
     ascii: bool = False
     interval: float = INTERVAL
     """Seconds between two frames at least."""
 
 
 def _palette_provider() -> type[Provider]:
-    from tui.screens.palette import Everything
+    from tui.screens.palette import PaletteProvider
 
-    return Everything
+    return PaletteProvider
 
 
 class DnetApp(App[object], inherit_bindings=False):
@@ -70,27 +70,27 @@ class DnetApp(App[object], inherit_bindings=False):
     def __init__(
         self,
         session: Session,
-        composer: Composer,
+        composer: SessionFactory,
         keymap: Keymap,
         *,
-        start: Place,
-        look: Look | None = None,
+        start: Location,
+        appearance: Appearance | None = None,
         demo_if_none: bool = False,
         problems: Sequence[str] = (),
         takeover: Takeover | None = None,
     ) -> None:
         """``problems`` are sentences about the configuration, said at the start. ``takeover`` is given in a real
         terminal."""
-        self.look = look or Look()
-        super().__init__(driver_class=FrameDriver, ansi_color=self.look.choice.ansi)
+        self.appearance = appearance or Appearance()
+        super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
         self.session = session
         self.composer = composer
-        install(self, self.look.choice)
-        self.painter = Painter(palette(self.look.choice), ascii=self.look.ascii)
+        install(self, self.appearance.choice)
+        self.painter = Painter(palette(self.appearance.choice), ascii=self.appearance.ascii)
         self.animation_level = "none"
         self.crash: Exception | None = None
         """An error of ours that could not be survived."""
-        self.leaving: Callable[[int], None] | None = None
+        self.exit_callback: Callable[[int], None] | None = None
         """Is told the exit code as soon as it is known that the program will end."""
         self._start = start
         self._takeover = takeover
@@ -98,7 +98,7 @@ class DnetApp(App[object], inherit_bindings=False):
         self._problems = problems
         self._bridge: Bridge | None = None
         self._errors = 0
-        self._told_shown = False
+        self._first_list_reported = False
         self._missed = False
         """Whether a frame came while there was no screen yet."""
         self.main = MainScreen(session, keymap, start)
@@ -133,7 +133,7 @@ class DnetApp(App[object], inherit_bindings=False):
     def gather_frames(self) -> None:
         """Has the next page sent to the terminal once it is complete."""
         if isinstance(self._driver, FrameDriver):
-            self._driver.gather()
+            self._driver.batch_frames()
 
     @property
     def behind(self) -> bool:
@@ -162,12 +162,12 @@ class DnetApp(App[object], inherit_bindings=False):
     async def on_mount(self) -> None:
         """Begins to connect; the first frame shows that it does."""
         if self._problems:
-            self.main.toast.say("  ".join(self._problems), "warn")
+            self.main.toast.show_message("  ".join(self._problems), "warn")
         if self._takeover is None or self._takeover.snapshot is None:
-            await self._begin()
+            await self._start_session()
         if self._takeover is not None:
-            self.main.begin(self._take_over(self._takeover), "the start")
-        self.set_timer(SETTLE, _settle)
+            self.main.start_task(self._take_over(self._takeover), "the start")
+        self.set_timer(STARTUP_DELAY, _finish_startup)
 
     async def _take_over(self, takeover: Takeover) -> None:
         try:
@@ -175,20 +175,20 @@ class DnetApp(App[object], inherit_bindings=False):
         finally:
             self._takeover = None
         if self._bridge is None:
-            await self._begin()
+            await self._start_session()
 
-    async def _begin(self) -> None:
+    async def _start_session(self) -> None:
         cluster = self.session.cluster
-        if self.session.desk is not None:
-            self.session.desk.told = self.main.asking.told
-        self._bridge = Bridge(cluster, self._frame, self._tick, moment=self.now, interval=self.look.interval)
+        if self.session.question_queue is not None:
+            self.session.question_queue.on_change = self.main.prompts.on_questions_changed
+        self._bridge = Bridge(cluster, self._frame, self._tick, get_context=self.now, interval=self.appearance.interval)
         await cluster.start()
         self._bridge.start()
-        self.set_timer(SETTLE, self.main.watch_alarms)
-        self.set_timer(SETTLE, self._offer_recovery)
+        self.set_timer(STARTUP_DELAY, self.main.watch_alarms)
+        self.set_timer(STARTUP_DELAY, self._offer_recovery)
         reason = demo_reason(self.session)
         if reason:
-            self.main.toast.say(reason, "warn")
+            self.main.toast.show_message(reason, "warn")
 
     def _offer_recovery(self) -> None:
         from backends.change.run.shutdown import has_records
@@ -196,9 +196,9 @@ class DnetApp(App[object], inherit_bindings=False):
         if self.session.journal is not None and has_records(self.session.journal.parent):
             from tui.screens.change.recover import offer_recovery
 
-            self.main.begin(offer_recovery(self.main, asked=False), "unfinished changes")
+            self.main.start_task(offer_recovery(self.main, explicit=False), "unfinished changes")
 
-    def now(self) -> Moment:
+    def now(self) -> RenderContext:
         """The cluster as it is known now, with all that drawing depends on."""
         session = self.session
         snapshot, nodes = session.cluster.snapshot, session.cluster.nodes
@@ -206,24 +206,24 @@ class DnetApp(App[object], inherit_bindings=False):
             snapshot = self._takeover.snapshot or snapshot
         reach = {}
         if nodes is not None:
-            reach = {node_id: found for node_id in snapshot.links if (found := nodes.reach(node_id)) is not None}
-        return Moment(
+            reach = {node_id: status for node_id in snapshot.links if (status := nodes.reach(node_id)) is not None}
+        return RenderContext(
             snapshot,
             session.clock(),
-            ascii=self.look.ascii,
+            ascii=self.appearance.ascii,
             keys=self.main.remapped,
-            reaching=nodes is not None,
+            ssh_enabled=nodes is not None,
             reach=reach,
             history=session.cluster.history,
-            waiting=nodes.waiting if nodes is not None else (),
+            ssh_prompts=nodes.waiting if nodes is not None else (),
             joining=self.main.joining(),
-            asked=tuple(one.title for one in self.main.asking.late),
+            pending_confirmations=tuple(one.title for one in self.main.prompts.deferred),
             traffic=self.main.traffic,
-            words=self.main.last_words.found if self.main.last_words is not None else {},
+            last_logs=self.main.last_logs.by_task if self.main.last_logs is not None else {},
         )
 
     def _frame(self, frame: Frame) -> None:
-        link = frame.moment.snapshot.link
+        link = frame.ctx.snapshot.link
         if self._demo_if_none and (link.problem or link.state is not LinkState.CONNECTING):
             self._demo_if_none = False
             if link.state is not LinkState.LIVE:
@@ -232,7 +232,7 @@ class DnetApp(App[object], inherit_bindings=False):
         if self._has_screen:
             self.main.frame(frame)
             paint_now(self.main)
-            self._shown(frame.moment)
+            self._report_first_list(frame.ctx)
         else:
             self._missed = True
 
@@ -242,17 +242,17 @@ class DnetApp(App[object], inherit_bindings=False):
             self._missed = False
             self._bridge.flush(whole=True)
 
-    def _shown(self, moment: Moment) -> None:
+    def _report_first_list(self, ctx: RenderContext) -> None:
         """Says once that the first list stands on the screen, or that there is none to come."""
-        snapshot = moment.snapshot
+        snapshot = ctx.snapshot
         waiting = snapshot.link.state is LinkState.CONNECTING or (
             snapshot.is_manager and not self.main.page.interest.kinds <= snapshot.listed.keys()
         )
-        if self._told_shown or waiting:
+        if self._first_list_reported or waiting:
             return
-        self._told_shown = True
-        if self.session.shown is not None:
-            self.call_after_refresh(self.session.shown)
+        self._first_list_reported = True
+        if self.session.on_shown is not None:
+            self.call_after_refresh(self.session.on_shown)
 
     def _tick(self, now: float) -> bool:
         return self.main.tick(now) if self._has_screen else False
@@ -270,11 +270,11 @@ class DnetApp(App[object], inherit_bindings=False):
         if self._bridge is not None:
             self._bridge.stop()
         self.session = session
-        here = self.main.past.place.view
-        self.main.use(session, self._start if here in PAGE_IDS else Place(here))
+        view = self.main.nav.location.view
+        self.main.use(session, self._start if view in PAGE_IDS else Location(view))
 
         async def change() -> None:
-            await self._begin()
+            await self._start_session()
             await old.cluster.aclose()
 
         self.run_worker(change(), name="session", group="session", exit_on_error=False)
@@ -291,22 +291,22 @@ class DnetApp(App[object], inherit_bindings=False):
         try:
             session = self.composer.context(name)
         except BackendError as error:
-            self.main.failed(f"Context {name}", error)
+            self.main.report_error(f"Context {name}", error)
             return
         self.use(session)
-        self.main.say(f"context {name}")
+        self.main.show_message(f"context {name}")
 
     def use_theme(self, name: str) -> None:
         """Another theme at once."""
         choice = self.composer.theme(name)
-        self.look = replace(self.look, choice=choice)
+        self.appearance = replace(self.appearance, choice=choice)
         self.ansi_color = choice.ansi
-        self.painter = Painter(palette(choice), ascii=self.look.ascii)
+        self.painter = Painter(palette(choice), ascii=self.appearance.ascii)
         install(self, choice)
         for widget in (self.main, *self.main.walk_children()):
             widget.notify_style_update()
             widget.refresh()
-        self.main.say(f"theme {name}")
+        self.main.show_message(f"theme {name}")
 
     # Lending the terminal
 
@@ -317,11 +317,11 @@ class DnetApp(App[object], inherit_bindings=False):
 
     def resume(self) -> None:
         """Somebody sees it again."""
-        self.main.hearing.terminal_returned()
+        self.main.input_guard.terminal_returned()
         if self._bridge is not None:
             self._bridge.resume()
 
-    def post_behind_keys(self, event: Key) -> None:
+    def enqueue_key(self, event: Key) -> None:
         """Sends a key the way that those from the terminal go, behind all that have come."""
         if self._driver is not None:
             self._driver.send_message(event)
@@ -330,15 +330,15 @@ class DnetApp(App[object], inherit_bindings=False):
 
     def exit(self, result: object = None, return_code: int = 0, message: RenderableType | None = None) -> None:
         """Ends the program; see ``App.exit``."""
-        if self.leaving is not None:
-            self.leaving(return_code)
+        if self.exit_callback is not None:
+            self.exit_callback(return_code)
         super().exit(result, return_code, message)
 
     async def on_unmount(self) -> None:
         """Ends the connection; the cluster promises not to hang."""
         if self._bridge is not None:
             self._bridge.stop()
-        await self.main.end_copies()
+        await self.main.cancel_copies()
         await self.session.cluster.aclose()
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
@@ -356,14 +356,14 @@ class DnetApp(App[object], inherit_bindings=False):
             super()._handle_exception(error)
             return
         _log.error("unhandled", exc_info=error)
-        if self._errors > _PATIENCE or not self.main.is_mounted:
+        if self._errors > _MAX_ERRORS or not self.main.is_mounted:
             self.crash = error
             self.exit(return_code=1)
             return
-        self.main.failed("Something in dnet-tui", error)
+        self.main.report_error("Something in dnet-tui", error)
 
 
-def _settle() -> None:
+def _finish_startup() -> None:
     """The modules and the first screen stay for good: the collector need not look at them again. The first
     shell is not to wait for its modules."""
     for module in ("tui.screens.shell", "backends.engine.exec"):

@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from backends.api import Cluster
 from backends.model import Changes, Kind
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 _log = logging.getLogger(__name__)
 #: Seconds between two frames where nothing else is said.
@@ -25,11 +25,11 @@ INTERVAL = 0.1
 BURST = 3
 #: Frames one after the other that hold several changes, or ``MANY`` events, each make a flood; from then on each frame
 #: has ``CALM`` intervals.
-FLOOD, MANY, CALM = 10, 10, 2
+FLOOD, FLOOD_EVENTS, FLOOD_SLOWDOWN = 10, 10, 2
 #: From ``TORRENT`` events a second on, more of the same is shown every ``RARE`` seconds, and ages get the slowest tick.
-TORRENT, RARE = 600, 2.0
+STORM_RATE, STORM_INTERVAL = 600, 2.0
 #: Seconds that a first change waits for others that come with it.
-GATHER = 0.01
+DEBOUNCE = 0.01
 #: Seconds between two looks at the clock while ages change by the second, and at most.
 TICK, SLOWEST_TICK = 1.0, 5.0
 
@@ -37,7 +37,7 @@ TICK, SLOWEST_TICK = 1.0, 5.0
 class Frame(Struct, frozen=True):
     """A new state to show. ``changes`` is what differs from the frame before; ``None`` may be anything."""
 
-    moment: Moment
+    ctx: RenderContext
     changes: Changes | None
 
 
@@ -50,7 +50,7 @@ class Bridge:
         deliver: Callable[[Frame], None],
         tick: Callable[[float], bool],
         *,
-        moment: Callable[[], Moment],
+        get_context: Callable[[], RenderContext],
         interval: float = INTERVAL,
     ) -> None:
         """``tick`` is told the time and answers whether anything on screen changed with it; ``moment`` makes the
@@ -58,38 +58,38 @@ class Bridge:
         self._cluster = cluster
         self._deliver = deliver
         self._tick = tick
-        self._moment = moment
+        self._get_context = get_context
         self._interval = interval
         self._pending: list[Changes] = []
-        self._whole = False
-        self._crowded = 0
+        self._full_refresh = False
+        self._busy_frames = 0
         """Frames in a row that held several changes."""
         self._rate = self._flushed = 0.0
         """Events a second of late, and the time of the last frame."""
-        self._usual: frozenset[Kind] = frozenset()
+        self._storm_kinds: frozenset[Kind] = frozenset()
         """Kinds that have changed in this torrent. Another one is what somebody has just opened, or news."""
-        self._free = 0.0
+        self._next_allowed = 0.0
         """Time of the next frame: there is an allowance of one an interval, of which ``BURST`` are kept."""
         self._next: asyncio.TimerHandle | None = None
         self._due = 0.0
         self._tick_next: asyncio.TimerHandle | None = None
         self._tick_delay = TICK
         self._paused = False
-        self._end: Callable[[], None] | None = None
+        self._unsubscribe: Callable[[], None] | None = None
         self.frames = 0
         """Frames delivered since the start."""
 
     def start(self) -> None:
         """Subscribes, and delivers a first frame of the whole state."""
-        self._end = self._cluster.subscribe(self._changed)
+        self._unsubscribe = self._cluster.subscribe(self._changed)
         self._schedule_tick()
         self.flush(whole=True)
 
     def stop(self) -> None:
         """Ends it; again is harmless."""
-        if self._end is not None:
-            self._end()
-            self._end = None
+        if self._unsubscribe is not None:
+            self._unsubscribe()
+            self._unsubscribe = None
         for handle in (self._next, self._tick_next):
             if handle is not None:
                 handle.cancel()
@@ -110,64 +110,64 @@ class Bridge:
             self._next.cancel()
             self._next = None
         now, events = asyncio.get_running_loop().time(), sum(part.events for part in self._pending)
-        passed = max(GATHER, now - self._flushed)
-        self._rate += (events / passed - self._rate) * min(1.0, passed / RARE)
+        elapsed = max(DEBOUNCE, now - self._flushed)
+        self._rate += (events / elapsed - self._rate) * min(1.0, elapsed / STORM_INTERVAL)
         self._flushed = now
-        crowded = len(self._pending) > 1 or events >= MANY or self._rate > MANY / INTERVAL
+        busy = len(self._pending) > 1 or events >= FLOOD_EVENTS or self._rate > FLOOD_EVENTS / INTERVAL
         # A single quiet frame does not end a flood, some do.
-        self._crowded = min(2 * FLOOD, self._crowded + 1) if crowded else self._crowded // 2
-        changes = None if whole or self._whole else merged(self._pending)
+        self._busy_frames = min(2 * FLOOD, self._busy_frames + 1) if busy else self._busy_frames // 2
+        changes = None if whole or self._full_refresh else merged(self._pending)
         self._pending.clear()
-        self._whole = False
+        self._full_refresh = False
         if self._paused:
-            self._whole = True
+            self._full_refresh = True
             return
         if changes is not None and not changes:
             return
-        kept = (BURST - 1) * self._interval
-        torrent = self._rate > TORRENT
-        self._usual = self._usual | changes.kinds if torrent and changes is not None else frozenset()
-        step = self._interval * (CALM if self._crowded >= FLOOD else 1)
-        self._free = max(self._free, now - kept) + step
+        burst_credit = (BURST - 1) * self._interval
+        storm = self._rate > STORM_RATE
+        self._storm_kinds = self._storm_kinds | changes.kinds if storm and changes is not None else frozenset()
+        step = self._interval * (FLOOD_SLOWDOWN if self._busy_frames >= FLOOD else 1)
+        self._next_allowed = max(self._next_allowed, now - burst_credit) + step
         self.frames += 1
-        if not torrent:
-            self._hurry()
-        began = time.perf_counter()
-        self._deliver(Frame(self._moment(), changes))
+        if not storm:
+            self._reset_tick()
+        started = time.perf_counter()
+        self._deliver(Frame(self._get_context(), changes))
         if _log.isEnabledFor(logging.DEBUG):
             what = "everything" if changes is None else f"{len(changes.keys)} objects, {changes.events} events"
-            _log.debug("frame %d: %s in %.0f ms", self.frames, what, (time.perf_counter() - began) * 1000)
+            _log.debug("frame %d: %s in %.0f ms", self.frames, what, (time.perf_counter() - started) * 1000)
 
     def _changed(self, changes: Changes) -> None:
-        if not changes or (self._whole and self._paused):
+        if not changes or (self._full_refresh and self._paused):
             return
         self._pending.append(changes)
         if self._paused:
-            self._pending, self._whole = [], True
+            self._pending, self._full_refresh = [], True
             return
         loop = asyncio.get_running_loop()
-        due = max(self._free, loop.time() + GATHER)
-        if self._rate > TORRENT and not changes.links and changes.kinds <= self._usual:
-            due = max(due, self._flushed + RARE)
+        due = max(self._next_allowed, loop.time() + DEBOUNCE)
+        if self._rate > STORM_RATE and not changes.links and changes.kinds <= self._storm_kinds:
+            due = max(due, self._flushed + STORM_INTERVAL)
         if self._next is None or due < self._due:
             if self._next is not None:
                 self._next.cancel()
             self._next, self._due = loop.call_at(due, self.flush), due
 
     def _schedule_tick(self) -> None:
-        self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._ticked)
+        self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
-    def _hurry(self) -> None:
+    def _reset_tick(self) -> None:
         """A row that has just changed has an age of seconds: look at the clock each second again."""
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()
             self._tick_delay = TICK
             self._schedule_tick()
 
-    def _ticked(self) -> None:
-        moved = False if self._paused else self._tick(self._moment().now)
-        torrent = self._rate > TORRENT and asyncio.get_running_loop().time() < self._flushed + 2 * RARE
-        self._tick_delay = TICK if moved and not torrent else min(SLOWEST_TICK, self._tick_delay + TICK)
+    def _on_tick(self) -> None:
+        moved = False if self._paused else self._tick(self._get_context().now)
+        storm = self._rate > STORM_RATE and asyncio.get_running_loop().time() < self._flushed + 2 * STORM_INTERVAL
+        self._tick_delay = TICK if moved and not storm else min(SLOWEST_TICK, self._tick_delay + TICK)
         self._schedule_tick()
 
 

@@ -103,7 +103,7 @@ class StartOptions:
         self.help = False
         self.version = False
         self.command = ""
-        self.words: list[str] = []
+        self.args: list[str] = []
 
 
 def parse(arguments: list[str]) -> StartOptions:
@@ -114,24 +114,24 @@ def parse(arguments: list[str]) -> StartOptions:
     while rest:
         word = rest.pop(0)
         if word in commands:
-            options.command, options.words = word, rest
+            options.command, options.args = word, rest
             break
-        take(options, word, rest)
+        parse_option(options, word, rest)
     check(options)
     return options
 
 
-def take(options: StartOptions, word: str, rest: list[str], known: frozenset[str] = frozenset()) -> str:
+def parse_option(options: StartOptions, word: str, rest: list[str], allowed: frozenset[str] = frozenset()) -> str:
     """Reads one option, whose value may be the first of ``rest``; returns its long name. Raises ``UsageError``,
     also for one that is not in ``known`` where that is given."""
     long = {option: value for option, _, value, _ in OPTIONS}
     short = {letter: option for option, letter, _, _ in OPTIONS if letter}
-    name, equals, given = word.partition("=")
+    name, equals, argument = word.partition("=")
     if not word.startswith("--") and word[:2] in short:
         # -H URL, -HURL and -H=URL, as docker takes them.
-        name, given = short[word[:2]], word[2:].removeprefix("=")
-        equals = given
-    if name not in long or (known and name not in known):
+        name, argument = short[word[:2]], word[2:].removeprefix("=")
+        equals = argument
+    if name not in long or (allowed and name not in allowed):
         what = "option" if word.startswith("-") else "argument" if options.command else "command"
         command = f" {options.command}" if options.command else ""
         near = ""
@@ -149,10 +149,10 @@ def take(options: StartOptions, word: str, rest: list[str], known: frozenset[str
     if not equals:
         if not rest or (rest[0].startswith("-") and rest[0] != "-"):
             raise UsageError(f"{name} needs a value: {name} {long[name]}")
-        given = rest.pop(0)
-    if not given:
+        argument = rest.pop(0)
+    if not argument:
         raise UsageError(f"{name} needs a value: {name} {long[name]}")
-    setattr(options, attribute, given)
+    setattr(options, attribute, argument)
     return name
 
 
@@ -170,11 +170,11 @@ def check(options: StartOptions) -> None:
         raise UsageError("--demo is a cluster of its own; it cannot be combined with --host or --context")
 
 
-def option_rows(options: tuple[Option, ...], known: frozenset[str] = frozenset()) -> str:
+def option_rows(options: tuple[Option, ...], allowed: frozenset[str] = frozenset()) -> str:
     """Options as ``--help`` lists them, one row or more each; of ``known`` ones only, where that is given."""
     rows = []
     for option, letter, value, text in options:
-        if not text or (known and option not in known):
+        if not text or (allowed and option not in allowed):
             continue
         head = f"{letter}, {option}" if letter else f"    {option}"
         rows.append(f"  {head + (' ' + value if value else ''):<24}{_wrapped(text, 26, 78)}")
@@ -199,7 +199,7 @@ def help_text() -> str:
         + "\n\ncommands:\n"
         + commands
         + f"\n\n{NOTES}"
-        + f"Configuration: {clean(folders.short(folders.config_file()))}; dnet-tui config --sample prints one.\n"
+        + f"Configuration: {clean(folders.abbreviate(folders.config_file()))}; dnet-tui config --sample prints one.\n"
     )
 
 
@@ -222,23 +222,29 @@ def main(arguments: list[str] | None = None) -> int:
         warnings.simplefilter("ignore")
     arguments = sys.argv[1:] if arguments is None else arguments
     # The command that is meant where the line cannot be read, as in `-H check`, whose address is missing.
-    meant = next((word for word in arguments if word in dict(COMMANDS)), "")
+    intended = next((word for word in arguments if word in dict(COMMANDS)), "")
     if not sys.stdout:
-        return failed(meant, arguments, "dnet-tui: the output is closed; > /dev/null drops what it writes", 1)
+        return report_failure(
+            intended, arguments, "dnet-tui: the output is closed; > /dev/null drops what it writes", 1
+        )
     try:
         options = parse(arguments)
     except UsageError as problem:
-        return failed(meant, arguments, f"dnet-tui: {problem}", 2)
+        return report_failure(intended, arguments, f"dnet-tui: {problem}", 2)
     if options.command:
         try:
             from tui.headless import main as headless
 
             code = headless(options)
             # Ended by a signal, or nobody reads.
-            odd = options.command == "check" and code > 3
-            return failed(options.command, options.words, "dnet-tui: it was interrupted", code) if odd else code
+            interrupted = options.command == "check" and code > 3
+            return (
+                report_failure(options.command, options.args, "dnet-tui: it was interrupted", code)
+                if interrupted
+                else code
+            )
         except Exception as crash:
-            return crashed(options, crash)
+            return report_crash(options, crash)
     if options.help:
         return show(help_text())
     if options.version:
@@ -248,7 +254,7 @@ def main(arguments: list[str] | None = None) -> int:
 
         text = "dnet-tui: input and output must be a terminal; with ssh, ask for one: ssh -t HOST dnet-tui"
         text += "; docker run needs -it" if own_container.inside() else ""
-        return failed(meant, arguments, text, 2)
+        return report_failure(intended, arguments, text, 2)
     if os.environ.get("TERM", "") in ("", "dumb"):
         sys.stderr.write("dnet-tui: TERM must name a terminal, such as xterm-256color\n")
         return 2
@@ -277,14 +283,14 @@ def _run(options: StartOptions) -> int:
         # Keys pass three threads, each of which waits for the interpreter, and for the end of any collection.
         gc.set_threshold(5000)
         sys.setswitchinterval(0.002)
-        from tui.start.first_answers import first_answers
+        from tui.start.first_requests import send_first_requests
 
-        answers = first_answers(options)
+        responses = send_first_requests(options)
         from tui.start.opening import Opening
 
-        opening = Opening(options, skeleton, answers)
+        opening = Opening(options, skeleton, responses)
         opening.load()
-        from tui.compose import run
+        from tui.bootstrap import run
 
         return run(options, opening)
     except KeyboardInterrupt:
@@ -295,7 +301,7 @@ def _run(options: StartOptions) -> int:
         return 2
     except Exception as crash:
         skeleton.restore()
-        return crashed(options, crash)
+        return report_crash(options, crash)
     finally:
         skeleton.restore()
 
@@ -314,21 +320,21 @@ def show(text: str) -> int:
     return 0
 
 
-def failed(command: str, words: list[str], text: str, code: int) -> int:
+def report_failure(command: str, args: list[str], text: str, code: int) -> int:
     """Says why a command has no answer; the exit code. What monitors runs ``check``: it reads the first line of stdout,
     and takes 1 and 2 for answers."""
     if command == "check":
         try:
             from tui.headless.check import unknown
 
-            return unknown(text, "--json" in words)
+            return unknown(text, "--json" in args)
         except Exception:  # there is no stdout, or it is full
             code = 3
     sys.stderr.write(f"{text}\n")
     return 3 if command == "doctor" and code == 1 else code  # 1 is an answer there
 
 
-def crashed(options: StartOptions, crash: Exception) -> int:
+def report_crash(options: StartOptions, crash: Exception) -> int:
     """Says in one sentence that the program ended on an error of its own, the story in the log; the exit code."""
     import traceback
 
@@ -341,9 +347,9 @@ def crashed(options: StartOptions, crash: Exception) -> int:
             log.write(redacted_text("".join(traceback.format_exception(crash))))
         where = f"the details are in {path}"
     except OSError as problem:
-        where = f"the details are not written down. {folders.unwritable(path, problem)}"
-    sentence = redacted_text(str(crash)).strip().partition("\n")[0] or type(crash).__name__
-    return failed(options.command, options.words, f"dnet-tui crashed: {sentence}; {where}", 1)
+        where = f"the details are not written down. {folders.write_error_message(path, problem)}"
+    message = redacted_text(str(crash)).strip().partition("\n")[0] or type(crash).__name__
+    return report_failure(options.command, options.args, f"dnet-tui crashed: {message}; {where}", 1)
 
 
 def log_path() -> str:

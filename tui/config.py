@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 from msgspec import Struct
 
 from backends import folders
-from backends.state.alarms import RULES, WAYS, Rule
+from backends.state.alarms import CHANNELS, RULES, Rule
 from tui.actions.keys.names import parse_key
 from tui.actions.keys.presets import PRESETS
 from tui.actions.line.near import nearest
@@ -31,8 +31,8 @@ Mark = Literal["", "production", "staging"]
 if TYPE_CHECKING:
     from backends.contexts import EndpointSpec
     from backends.ssh.target import NodeMapping
+    from tui.actions.custom_commands import CustomCommand
     from tui.actions.keys.keymap import Keymap
-    from tui.actions.own_commands import OwnCommand
 
 THEMES: tuple[Theme, ...] = ("auto", "dark", "light", "ansi")
 COLORS: tuple[Color, ...] = ("auto", "truecolor", "256", "16", "none")
@@ -54,14 +54,14 @@ _CAUSES = {
 #: Categories of Unicode: spaces, quotes, dashes, characters without width.
 _LOOKALIKES = ("Zs", "Pi", "Pf", "Pd", "Cf")
 #: Path in the file: the names of the tables and of the setting.
-_At = tuple[str, ...]
+_SettingPath = tuple[str, ...]
 #: Frames a second: at most, and at least.
 FPS = (1, 30)
 #: Names that docker gives contexts, and addresses of which half of :// is missing.
 _CONTEXT = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.+-]*")
 #: Words at the command line.
 _WORD = re.compile(r"[a-z][a-z0-9-]*")
-_HALF = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
+_BROKEN_SCHEME = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
 _HOP = re.compile(r"(?:[^@\s]+@)?(?:\[[^\]\s]+\]|[^:@\s\[\]-][^:@\s\[\]]*)(?::(\d{1,5}))?")
 #: With ``slow_link``: changes shown in a second, and the bytes a second that 64 kbit/s leave beside SSH and TCP.
 SLOW_FPS, SLOW_RATE = 2, 7000
@@ -131,7 +131,7 @@ class Settings:
     """Words at ``:``, each with the line that it stands for."""
     columns: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The user's own columns, by list."""
-    commands: Mapping[str, OwnCommand] = field(default_factory=dict)
+    commands: Mapping[str, CustomCommand] = field(default_factory=dict)
     """The user's own commands by name."""
     alarms: AlarmSettings = field(default_factory=AlarmSettings)
     misread: str = ""
@@ -154,10 +154,10 @@ class Settings:
             for name, node in self.nodes.items()
         }
 
-    def refuses(self, asked: bool) -> bool | str:
+    def effective_readonly(self, requested: bool) -> bool | str:
         """Tells whether every change is refused, as was ``asked`` for otherwise or here, or the sentence of
         ``misread``."""
-        return self.misread or asked or self.readonly
+        return self.misread or requested or self.readonly
 
     def marks(self, spec: EndpointSpec) -> ContextSettings:
         """Finds the settings of an engine by the name of its context and by its address. ``default`` marks those that
@@ -169,11 +169,11 @@ class Settings:
         addresses = [name for name in addresses if name.rstrip("/") == spec.url] or addresses
         if addresses and spec.context == "default":
             names = []
-        found = [self.contexts[name] for name in (*names, *addresses)]
+        entries = [self.contexts[name] for name in (*names, *addresses)]
         return ContextSettings(
-            mark=next((one.mark for one in found if one.mark), ""),
-            readonly=any(one.readonly for one in found),
-            label=next((one.label for one in found if one.label), ""),
+            mark=next((one.mark for one in entries if one.mark), ""),
+            readonly=any(one.readonly for one in entries),
+            label=next((one.label for one in entries if one.label), ""),
         )
 
 
@@ -191,7 +191,7 @@ class SettingsProblem(Struct, frozen=True):
         return f"{self.where}: {self.text}"
 
 
-def load_here() -> tuple[Settings, tuple[SettingsProblem, ...]]:
+def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     """The user's configuration. A marked context that is not here is one of another machine, unless its name is that
     of one here with letters exchanged or other signs between them, or nearly ``default``: then it is misspelled."""
     from backends.contexts import list_contexts
@@ -200,12 +200,12 @@ def load_here() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     marked = [name for name, one in config.contexts.items() if (one.mark or one.readonly) and not is_address(name)]
     if not marked:
         return config, problems
-    here = {entry.name.casefold(): entry.name for entry in list_contexts(os.environ, Path(folders.home()))}
-    free = [name for folded, name in here.items() if folded not in {one.casefold() for one in config.contexts}]
+    local = {entry.name.casefold(): entry.name for entry in list_contexts(os.environ, Path(folders.home()))}
+    unconfigured = [name for folded, name in local.items() if folded not in {one.casefold() for one in config.contexts}]
     for name in marked:
-        near = next((one for one in free if _same_name(_letters(name), _letters(one))), "")
-        if name.casefold() not in here and near:
-            where = f"{folders.short(folders.config_file())}: contexts.{name}"
+        near = next((one for one in unconfigured if _same_name(_letters(name), _letters(one))), "")
+        if name.casefold() not in local and near:
+            where = f"{folders.abbreviate(folders.config_file())}: contexts.{name}"
             problem = SettingsProblem(where, f"There is no such docker context. Did you mean {near}?", True)
             problems = (*problems, problem)
             config = replace(config, misread=config.misread or f"Changes are refused because of {problem}")
@@ -222,31 +222,31 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
     except (FileNotFoundError, NotADirectoryError):
         if broken := next((one for one in (path, *path.parents) if one.is_symlink() and not one.exists()), None):
             text = f"It is a link to a {'file' if broken == path else 'folder'} that does not exist."
-            problems.append(SettingsProblem(folders.short(str(broken)), text, True))
+            problems.append(SettingsProblem(folders.abbreviate(str(broken)), text, True))
         elif environ.get("DNET_TUI_CONFIG"):
             problems.append(SettingsProblem("DNET_TUI_CONFIG", f"There is no file {path}.", True))
         elif path.parent.is_file():
             text = "It is a file; it has to be a folder with config.toml in it."
-            problems.append(SettingsProblem(folders.short(str(path.parent)), text, True))
+            problems.append(SettingsProblem(folders.abbreviate(str(path.parent)), text, True))
     except OSError as error:
         problems.append(
-            SettingsProblem(folders.short(str(path)), f"It cannot be read: {error.strerror or error}.", True)
+            SettingsProblem(folders.abbreviate(str(path)), f"It cannot be read: {error.strerror or error}.", True)
         )
     except UnicodeDecodeError as error:
         line = error.object.count(b"\n", 0, error.start) + 1
-        problems.append(SettingsProblem(_place(path, line), "It is not UTF-8; save it as UTF-8.", True))
+        problems.append(SettingsProblem(_format_position(path, line), "It is not UTF-8; save it as UTF-8.", True))
     except (tomllib.TOMLDecodeError, RecursionError) as error:
-        told = re.fullmatch(r"(.*?) \(at (?:line (\d+), column \d+|end of document)\)", str(error), re.DOTALL)
-        line = int(told[2] or text.count("\n") + 1) if told else 0
-        cause = _CAUSES.get(told[1], told[1]) if told else str(error)
-        cause += _unseen(text.split("\n")[line - 1] if line else "")
+        match = re.fullmatch(r"(.*?) \(at (?:line (\d+), column \d+|end of document)\)", str(error), re.DOTALL)
+        line = int(match[2] or text.count("\n") + 1) if match else 0
+        cause = _CAUSES.get(match[1], match[1]) if match else str(error)
+        cause += _lookalike_note(text.split("\n")[line - 1] if line else "")
         problems.append(
-            SettingsProblem(_place(path, line), f"It is not TOML: {cause}. The whole file is ignored.", True)
+            SettingsProblem(_format_position(path, line), f"It is not TOML: {cause}. The whole file is ignored.", True)
         )
     reader = _SettingsReader()
     config = reader.config(table)
     for fault in reader.faults:
-        where = f"{_place(path, _line_of(text, fault.at))}: {'.'.join(fault.at)}"
+        where = f"{_format_position(path, _line_of(text, fault.at))}: {'.'.join(fault.at)}"
         problems.append(SettingsProblem(where, fault.text, fault.guard))
     config = _with_environment(config, environ, problems)
     misread = next((problem for problem in problems if problem.guard), None)
@@ -261,13 +261,13 @@ def read_text(path: Path) -> str:
 
 def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
     """All keys, and what is wrong with the user's own, a sentence each."""
+    from tui.actions.custom_commands import custom_actions
     from tui.actions.keys.keymap import Keymap
-    from tui.actions.own_commands import own_actions
     from tui.actions.registry import actions_for
     from tui.tables.registry import TABLES
 
     keys = {f"own.{name}": (command.key,) for name, command in config.commands.items() if command.key}
-    actions = (*actions_for(TABLES), *own_actions(config.commands))
+    actions = (*actions_for(TABLES), *custom_actions(config.commands))
     keymap = Keymap(actions, {**config.keys, **keys}, config.keymap, config.aliases)
     return keymap, [f"keys: {clash.where}: {clash.text}" for clash in keymap.clashes]
 
@@ -278,30 +278,30 @@ def is_address(name: str) -> bool:
     return ":" in name or "/" in name
 
 
-def _unseen(row: str) -> str:
+def _lookalike_note(row: str) -> str:
     """A space or quote in a line that only looks like the one of TOML: word processors and web pages have them."""
     odd = next((char for char in row if not char.isascii() and unicodedata.category(char) in _LOOKALIKES), "")
     return f" (there is a {unicodedata.name(odd, 'strange character').lower()} in it)" if odd else ""
 
 
-def _place(path: Path, line: int) -> str:
-    return folders.short(str(path)) + (f", line {line}" if line else "")
+def _format_position(path: Path, line: int) -> str:
+    return folders.abbreviate(str(path)) + (f", line {line}" if line else "")
 
 
-def _line_of(text: str, at: _At) -> int:
+def _line_of(text: str, at: _SettingPath) -> int:
     """The line in which a value begins to be there; 0 where that cannot be told. The TOML parser does not say it."""
-    lines, begun = text.split("\n"), 0
+    lines, start = text.split("\n"), 0
     for number, row in enumerate(lines, 1):
-        begun = number if at[-1] in row else begun
-        if begun:
+        start = number if at[-1] in row else start
+        if start:
             try:
-                found: Any = tomllib.loads("\n".join(lines[:number]))
+                value: Any = tomllib.loads("\n".join(lines[:number]))
             except tomllib.TOMLDecodeError:
                 continue  # in the middle of a value
             for name in at:
-                found = found.get(name) if isinstance(found, dict) else None
-            if found is not None:
-                return begun
+                value = value.get(name) if isinstance(value, dict) else None
+            if value is not None:
+                return start
     return 0
 
 
@@ -312,7 +312,7 @@ def _guard(name: str, value: Any) -> str:
     if "readonly" in word or (isinstance(value, str) and "readonly" in _letters(value)):
         return "readonly"
     for guard, (_, others) in GUARDS.items():
-        if _one_slip(word, guard) or (word in others and not isinstance(value, dict)):
+        if _is_typo(word, guard) or (word in others and not isinstance(value, dict)):
             return guard
     if isinstance(value, str):
         return "mark" if value.casefold() in GUARDS["mark"][1] else ""
@@ -331,22 +331,22 @@ def _misplaced(name: str, value: Any) -> bool:
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
 
-def _one_slip(word: str, right: str) -> bool:
+def _is_typo(word: str, correct: str) -> bool:
     """Tells whether one letter is missing, too many, another or in another place. The first one people get right."""
 
     def without_one(text: str) -> set[str]:
         return {text, *(text[:at] + text[at + 1 :] for at in range(len(text)))}
 
-    return word[:1] == right[0] and bool(without_one(word) & without_one(right))
+    return word[:1] == correct[0] and bool(without_one(word) & without_one(correct))
 
 
-def _same_name(word: str, right: str) -> bool:
+def _same_name(word: str, correct: str) -> bool:
     """Tells whether a context's name is another's, misspelled: ``prod-eu`` and ``prod-us`` are two."""
-    return _one_slip(word, right) and (right == "default" or sorted(word) == sorted(right))
+    return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 
 
 class _Fault(Struct, frozen=True):
-    at: _At
+    at: _SettingPath
     text: str
     guard: bool
 
@@ -358,7 +358,7 @@ class _SettingsReader:
         self.faults: list[_Fault] = []
 
     def config(self, table: Mapping[str, Any]) -> Settings:
-        known = {
+        readers = {
             "theme": self._one_of(THEMES),
             "color": self._one_of(COLORS),
             "ascii": self._switch,
@@ -378,43 +378,43 @@ class _SettingsReader:
             "commands": self._named(self._command),
             "alarms": self._alarms,
         }
-        return Settings(**self._read(table, (), known))
+        return Settings(**self._read(table, (), readers))
 
-    def _context(self, table: Mapping[str, Any], at: _At) -> ContextSettings:
+    def _context(self, table: Mapping[str, Any], at: _SettingPath) -> ContextSettings:
         if not is_address(at[-1]) and not _CONTEXT.fullmatch(at[-1]):
             raise ValueError("No docker context can have this name.")
         if is_address(at[-1]):
             from backends.contexts import parse_host
             from backends.errors import BadAddress
 
-            if _HALF.match(at[-1]):
+            if _BROKEN_SCHEME.match(at[-1]):
                 raise ValueError("It needs :// behind the scheme.")
             try:
                 parse_host(at[-1], "the entry")
             except BadAddress as error:
                 raise ValueError(f"{error} {error.hint}".strip()) from error
-        known = {"mark": self._one_of(MARKS), "readonly": self._bool, "label": self._text}
-        return ContextSettings(**self._read(table, at, known))
+        readers = {"mark": self._one_of(MARKS), "readonly": self._bool, "label": self._text}
+        return ContextSettings(**self._read(table, at, readers))
 
-    def _node(self, table: Mapping[str, Any], at: _At) -> NodeSettings:
-        known = {"host": self._word, "user": self._word, "port": self._number(1, 65535), "jump": self._jump}
-        known |= {"key": self._text, "socket": self._text, "sudo": self._bool}
-        return NodeSettings(**self._read(table, at, known))
+    def _node(self, table: Mapping[str, Any], at: _SettingPath) -> NodeSettings:
+        readers = {"host": self._word, "user": self._word, "port": self._number(1, 65535), "jump": self._jump}
+        readers |= {"key": self._text, "socket": self._text, "sudo": self._bool}
+        return NodeSettings(**self._read(table, at, readers))
 
-    def _aliases(self, value: Any, at: _At) -> dict[str, str]:
-        found = {}
+    def _aliases(self, value: Any, at: _SettingPath) -> dict[str, str]:
+        aliases = {}
         for name, line in _table(value, "[aliases]").items():
             if not _WORD.fullmatch(name) or not isinstance(line, str) or not line.strip() or not line.isprintable():
-                self._note((*at, name), 'It takes a word and its line, such as shop = "services stack=shop".')
+                self._add_fault((*at, name), 'It takes a word and its line, such as shop = "services stack=shop".')
             else:
-                found[name] = line.strip().removeprefix(":")
-        return found
+                aliases[name] = line.strip().removeprefix(":")
+        return aliases
 
-    def _columns(self, value: Any, at: _At) -> dict[str, tuple[str, ...]]:
-        from tui.tables.own_columns import with_columns
+    def _columns(self, value: Any, at: _SettingPath) -> dict[str, tuple[str, ...]]:
+        from tui.tables.custom_columns import with_columns
         from tui.tables.registry import TABLES
 
-        found = {}
+        by_list = {}
         for name, columns in _table(value, "[columns]").items():
             try:
                 if name not in TABLES:
@@ -422,73 +422,77 @@ class _SettingsReader:
                 if not isinstance(columns, list) or not columns or not all(isinstance(c, str) for c in columns):
                     raise ValueError('It takes a list of columns, such as ["name 30", "node", "label team"].')
                 with_columns(TABLES[name], columns)
-                found[name] = tuple(columns)
+                by_list[name] = tuple(columns)
             except ValueError as error:
-                self._note((*at, name), str(error))
-        return found
+                self._add_fault((*at, name), str(error))
+        return by_list
 
-    def _command(self, table: Mapping[str, Any], at: _At) -> OwnCommand:
-        from tui.actions.own_commands import OwnCommand
+    def _command(self, table: Mapping[str, Any], at: _SettingPath) -> CustomCommand:
+        from tui.actions.custom_commands import CustomCommand
 
         if not _WORD.fullmatch(at[-1]):
             raise ValueError("Its name is a word at the command line: small letters, digits and dashes.")
-        known = {"run": self._arguments, "title": self._text, "key": self._key, "where": self._lists}
-        read = self._read(table, at, known | {"ask": self._bool, "changes": self._bool})
+        readers = {"run": self._arguments, "title": self._text, "key": self._key, "where": self._lists}
+        read = self._read(table, at, readers | {"ask": self._bool, "changes": self._bool})
         if not read.get("run"):
             raise ValueError('It needs run, such as run = ["trivy", "image", "{image}"].')
-        return OwnCommand(name=at[-1], **read)
+        return CustomCommand(name=at[-1], **read)
 
-    def _alarms(self, value: Any, at: _At) -> AlarmSettings:
-        known: dict[str, Callable[[Any, _At], Any]] = {rule.id: self._rule for rule in RULES}
-        found = self._read(_table(value, "[alarms]"), at, {"command": self._program, **known})
-        command = found.pop("command", ())
-        for name, changes in found.items():
+    def _alarms(self, value: Any, at: _SettingPath) -> AlarmSettings:
+        readers: dict[str, Callable[[Any, _SettingPath], Any]] = {rule.id: self._rule for rule in RULES}
+        values = self._read(_table(value, "[alarms]"), at, {"command": self._program, **readers})
+        command = values.pop("command", ())
+        for name, changes in values.items():
             if "command" in changes.get("tell", ()) and not command:
                 changes.pop("tell")
-                self._note((*at, name, "tell"), 'It needs a program above, in [alarms]: command = ["~/bin/page.sh"].')
-        return AlarmSettings(command=command, rules=tuple(replace(rule, **found.get(rule.id, {})) for rule in RULES))
+                self._add_fault(
+                    (*at, name, "tell"), 'It needs a program above, in [alarms]: command = ["~/bin/page.sh"].'
+                )
+        return AlarmSettings(command=command, rules=tuple(replace(rule, **values.get(rule.id, {})) for rule in RULES))
 
-    def _rule(self, value: Any, at: _At) -> dict[str, Any]:
-        known: dict[str, Callable[[Any, _At], Any]] = {"tell": self._ways, "off": self._spared}
+    def _rule(self, value: Any, at: _SettingPath) -> dict[str, Any]:
+        readers: dict[str, Callable[[Any, _SettingPath], Any]] = {"tell": self._channels, "off": self._muted_names}
         if any(rule.id == at[-1] and rule.check for rule in RULES):  # else it happens in a moment
-            known["for"] = self._span
-        read = self._read(_table(value, f"[alarms.{at[-1]}]"), at, known)
-        return {"wait" if name == "for" else name: found for name, found in read.items()}
+            readers["for"] = self._duration
+        read = self._read(_table(value, f"[alarms.{at[-1]}]"), at, readers)
+        return {"wait" if name == "for" else name: setting for name, setting in read.items()}
 
     @staticmethod
-    def _span(value: Any, _at: _At) -> float:
-        found = re.fullmatch(r"(\d{1,6})([smh])", value) if isinstance(value, str) else None
-        if found is None:
-            raise ValueError(f'It takes a time such as "30s", "5m" or "1h", not {_shown(value)}.')
-        return float(found[1]) * {"s": 1, "m": 60, "h": 3600}[found[2]]
+    def _duration(value: Any, _at: _SettingPath) -> float:
+        match = re.fullmatch(r"(\d{1,6})([smh])", value) if isinstance(value, str) else None
+        if match is None:
+            raise ValueError(f'It takes a time such as "30s", "5m" or "1h", not {_format_value(value)}.')
+        return float(match[1]) * {"s": 1, "m": 60, "h": 3600}[match[2]]
 
     @staticmethod
-    def _ways(value: Any, _at: _At) -> tuple[str, ...]:
-        wrong = next((way for way in value if way not in WAYS), None) if isinstance(value, list) else value
-        if wrong is not None:
-            listed = ", ".join(f'"{way}"' for way in WAYS)
-            raise ValueError(f"It takes a list of {listed}, not {_shown(wrong)}.")
+    def _channels(value: Any, _at: _SettingPath) -> tuple[str, ...]:
+        invalid = (
+            next((channel for channel in value if channel not in CHANNELS), None) if isinstance(value, list) else value
+        )
+        if invalid is not None:
+            listed = ", ".join(f'"{channel}"' for channel in CHANNELS)
+            raise ValueError(f"It takes a list of {listed}, not {_format_value(invalid)}.")
         return tuple(value)
 
     @staticmethod
-    def _spared(value: Any, _at: _At) -> tuple[str, ...]:
+    def _muted_names(value: Any, _at: _SettingPath) -> tuple[str, ...]:
         if isinstance(value, bool):
             return ("*",) if value else ()
         if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
-            raise ValueError(f'It takes true, or a list of names such as ["test_*"], not {_shown(value)}.')
+            raise ValueError(f'It takes true, or a list of names such as ["test_*"], not {_format_value(value)}.')
         return tuple(value)
 
     @staticmethod
-    def _program(value: Any, _at: _At) -> tuple[str, ...]:
+    def _program(value: Any, _at: _SettingPath) -> tuple[str, ...]:
         if not isinstance(value, list) or not value or not all(isinstance(word, str) and word for word in value):
             raise ValueError('It takes a program and its arguments, such as ["~/bin/page.sh", "ops"].')
         return tuple(value)
 
     @staticmethod
-    def _arguments(value: Any, _at: _At) -> tuple[str, ...]:
+    def _arguments(value: Any, _at: _SettingPath) -> tuple[str, ...]:
         if not isinstance(value, list) or not value or not all(isinstance(word, str) and word for word in value):
             raise ValueError('It takes a list of words, such as ["trivy", "image", "{image}"].')
-        from tui.actions.own_commands import FIELDS, unknown_field
+        from tui.actions.custom_commands import FIELDS, unknown_field
 
         unknown = next(filter(None, map(unknown_field, value)), "")
         if unknown:
@@ -496,38 +500,38 @@ class _SettingsReader:
         return tuple(value)
 
     @staticmethod
-    def _key(value: Any, _at: _At) -> str:
+    def _key(value: Any, _at: _SettingPath) -> str:
         if not isinstance(value, str):
-            raise ValueError(f'It takes a key, such as "f7", not {_shown(value)}.')
+            raise ValueError(f'It takes a key, such as "f7", not {_format_value(value)}.')
         parse_key(value)
         return value
 
     @staticmethod
-    def _lists(value: Any, _at: _At) -> tuple[str, ...]:
+    def _lists(value: Any, _at: _SettingPath) -> tuple[str, ...]:
         from tui.actions.views import TABLE_IDS
 
         names = [value] if isinstance(value, str) else value
-        wrong = next((name for name in names if name not in TABLE_IDS), None) if isinstance(names, list) else value
-        if wrong is not None or not names:
-            raise ValueError(f"It takes lists, such as containers or services, not {_shown(wrong)}.")
+        invalid = next((name for name in names if name not in TABLE_IDS), None) if isinstance(names, list) else value
+        if invalid is not None or not names:
+            raise ValueError(f"It takes lists, such as containers or services, not {_format_value(invalid)}.")
         return tuple(names)
 
     def _read(
-        self, table: Mapping[str, Any], at: _At, known: Mapping[str, Callable[[Any, _At], Any]]
+        self, table: Mapping[str, Any], at: _SettingPath, readers: Mapping[str, Callable[[Any, _SettingPath], Any]]
     ) -> dict[str, Any]:
         values: dict[str, Any] = {}
         for name, value in table.items():
-            reader = known.get(name)
+            reader = readers.get(name)
             if reader is None:
-                self._unknown((*at, name), value, known)
+                self._unknown((*at, name), value, readers)
                 continue
             try:
                 values[name] = reader(value, (*at, name))
             except ValueError as error:
-                self._note((*at, name), str(error), _guard(name, value))
+                self._add_fault((*at, name), str(error), _guard(name, value))
         return values
 
-    def _unknown(self, at: _At, value: Any, known: Mapping[str, object]) -> None:
+    def _unknown(self, at: _SettingPath, value: Any, known: Mapping[str, object]) -> None:
         # A node's user or host may be called prod. The one switch of a context is a guard, however it is written.
         guard = _guard(at[-1], "" if at[0] == "nodes" and isinstance(value, str) else value)
         guard = guard or ("readonly" if at[0] == "contexts" and isinstance(value, bool) else "")
@@ -537,97 +541,101 @@ class _SettingsReader:
             text = f"There is no such setting; it is written {GUARDS[guard][0]}."
         else:
             text = f"There is no such setting; there are {', '.join(known)}.{nearest(at[-1], known)}"
-        self._note(at, text, guard)
+        self._add_fault(at, text, guard)
 
-    def _note(self, at: _At, text: str, guard: str = "") -> None:
+    def _add_fault(self, at: _SettingPath, text: str, guard: str = "") -> None:
         self.faults.append(_Fault(at, text, bool(guard)))
 
-    def _named(self, read: Callable[[Mapping[str, Any], _At], Any]) -> Callable[[Any, _At], dict[str, Any]]:
-        def reader(value: Any, at: _At) -> dict[str, Any]:
-            found = {}
+    def _named(
+        self, read: Callable[[Mapping[str, Any], _SettingPath], Any]
+    ) -> Callable[[Any, _SettingPath], dict[str, Any]]:
+        def reader(value: Any, at: _SettingPath) -> dict[str, Any]:
+            entries = {}
             for name, inner in _table(value, f"[{at[0]}.NAME]").items():
                 try:
-                    found[name] = read(
+                    entries[name] = read(
                         _table(inner, f"[{at[0]}.{'NAME' if _guard(name, None) else name}]"), (*at, name)
                     )
                 except ValueError as error:
-                    self._note((*at, name), str(error), _guard(name, inner))
-            return found
+                    self._add_fault((*at, name), str(error), _guard(name, inner))
+            return entries
 
         return reader
 
-    def _keys(self, value: Any, at: _At) -> dict[str, tuple[str, ...]]:
-        found = {}
-        for place, written in _flat(_table(value, "[keys]"), at):
-            keys = [written] if isinstance(written, str) else written
-            if _misplaced(place[-1], written):
-                self._unknown(place, written, {})
+    def _keys(self, value: Any, at: _SettingPath) -> dict[str, tuple[str, ...]]:
+        bindings = {}
+        for path, binding in _flat(_table(value, "[keys]"), at):
+            keys = [binding] if isinstance(binding, str) else binding
+            if _misplaced(path[-1], binding):
+                self._unknown(path, binding, {})
                 continue
             if not isinstance(keys, list) or not all(isinstance(key, str) for key in keys):
-                self._note(place, 'It takes a key or a list of keys, such as "x" or ["x", "^x"].')
+                self._add_fault(path, 'It takes a key or a list of keys, such as "x" or ["x", "^x"].')
                 continue
             try:
                 for key in keys:
                     parse_key(key)
             except ValueError as error:
-                self._note(place, f"{error}.")
+                self._add_fault(path, f"{error}.")
                 continue
-            found[".".join(place[1:])] = tuple(keys)
-        return found
+            bindings[".".join(path[1:])] = tuple(keys)
+        return bindings
 
     @staticmethod
-    def _one_of(choice: tuple[str, ...]) -> Callable[[Any, _At], str]:
-        def reader(value: Any, _at: _At) -> str:
+    def _one_of(choice: tuple[str, ...]) -> Callable[[Any, _SettingPath], str]:
+        def reader(value: Any, _at: _SettingPath) -> str:
             if not isinstance(value, str) or value not in choice:
                 listed = ", ".join(f'"{word}"' for word in choice)
                 near = nearest(value, choice) if isinstance(value, str) else ""
-                raise ValueError(f"It takes one of {listed}, not {_shown(value)}.{near}")
+                raise ValueError(f"It takes one of {listed}, not {_format_value(value)}.{near}")
             return value
 
         return reader
 
     @staticmethod
-    def _switch(value: Any, _at: _At) -> str:
+    def _switch(value: Any, _at: _SettingPath) -> str:
         if isinstance(value, bool):
             return "yes" if value else "no"
         if value in SWITCHES:
             return cast(str, value)
-        raise ValueError(f'It takes true, false or "auto", not {_shown(value)}.')
+        raise ValueError(f'It takes true, false or "auto", not {_format_value(value)}.')
 
     @staticmethod
-    def _bool(value: Any, _at: _At) -> bool:
+    def _bool(value: Any, _at: _SettingPath) -> bool:
         if not isinstance(value, bool):
-            raise ValueError(f"It takes true or false, not {_shown(value)}.")
+            raise ValueError(f"It takes true or false, not {_format_value(value)}.")
         return value
 
     @staticmethod
-    def _number(low: int, high: int) -> Callable[[Any, _At], int]:
-        def reader(value: Any, _at: _At) -> int:
+    def _number(low: int, high: int) -> Callable[[Any, _SettingPath], int]:
+        def reader(value: Any, _at: _SettingPath) -> int:
             if not isinstance(value, int) or isinstance(value, bool) or not low <= value <= high:
-                raise ValueError(f"It takes a number from {low} to {high}, not {_shown(value)}.")
+                raise ValueError(f"It takes a number from {low} to {high}, not {_format_value(value)}.")
             return value
 
         return reader
 
     @staticmethod
-    def _text(value: Any, _at: _At) -> str:
+    def _text(value: Any, _at: _SettingPath) -> str:
         if not isinstance(value, str) or not value.isprintable():
-            raise ValueError(f"It takes a text on one line, not {_shown(value)}.")
+            raise ValueError(f"It takes a text on one line, not {_format_value(value)}.")
         return value
 
     @staticmethod
-    def _word(value: Any, _at: _At) -> str:
+    def _word(value: Any, _at: _SettingPath) -> str:
         # A word that begins with a dash would be read as an option by ssh.
         if not isinstance(value, str) or not value or value[0] == "-" or any(not 32 < ord(c) != 127 for c in value):
-            raise ValueError(f"It takes one word, not {_shown(value)}.")
+            raise ValueError(f"It takes one word, not {_format_value(value)}.")
         return value
 
-    def _jump(self, value: Any, at: _At) -> str:
+    def _jump(self, value: Any, at: _SettingPath) -> str:
         text = self._word(value, at) if value != "" else "none"
         for hop in text.split(","):
-            found = _HOP.fullmatch(hop)
-            if found is None or not 0 < int(found[1] or 22) < 65536:
-                raise ValueError(f'It takes hosts like "user@gate:2222", several with commas, not {_shown(value)}.')
+            match = _HOP.fullmatch(hop)
+            if match is None or not 0 < int(match[1] or 22) < 65536:
+                raise ValueError(
+                    f'It takes hosts like "user@gate:2222", several with commas, not {_format_value(value)}.'
+                )
         return text
 
 
@@ -650,14 +658,14 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
         if name.upper().startswith("DNET_TUI_") and name not in known and _guard(name[9:], given)
     }
     reader = _SettingsReader()
-    over = reader.config(table)
-    wrong = {fault.at[0] for fault in reader.faults}
+    overrides = reader.config(table)
+    invalid = {fault.at[0] for fault in reader.faults}
     for fault in reader.faults:
         name, text = f"DNET_TUI_{fault.at[0].upper()}", fault.text
         if name not in known and _guard(fault.at[0], "") == "readonly":
             text = "There is no such variable; it is written DNET_TUI_READONLY."
         problems.append(SettingsProblem(name, text, fault.guard))
-    return replace(config, **{name: getattr(over, name) for name in table if name not in wrong})
+    return replace(config, **{name: getattr(overrides, name) for name in table if name not in invalid})
 
 
 _SWITCHED = ("ascii", "slow_link", "readonly", "mouse", "ssh")
@@ -670,13 +678,13 @@ def _table(value: Any, heading: str) -> Mapping[str, Any]:
     return value
 
 
-def _flat(table: Mapping[str, Any], at: _At) -> list[tuple[_At, Any]]:
+def _flat(table: Mapping[str, Any], at: _SettingPath) -> list[tuple[_SettingPath, Any]]:
     """TOML reads ``open.service = "x"`` as a table in a table; both ways of writing name the same action."""
-    rows: list[tuple[_At, Any]] = []
+    rows: list[tuple[_SettingPath, Any]] = []
     for name, value in table.items():
         rows += _flat(value, (*at, name)) if isinstance(value, dict) else [((*at, name), value)]
     return rows
 
 
-def _shown(value: Any) -> str:
+def _format_value(value: Any) -> str:
     return f'"{value}"' if isinstance(value, str) else str(value).lower() if isinstance(value, bool) else str(value)

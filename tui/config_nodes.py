@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from backends.ssh.target import NodeMapping
 
 
-class ConfigRefused(Exception):
+class ConfigWriteError(Exception):
     """The file cannot be read or written; the message is a sentence."""
 
 
@@ -43,31 +43,31 @@ def save_node(path: Path, name: str, values: Mapping[str, str | int | bool]) -> 
     def edit(nodes: Any) -> None:
         import tomlkit
 
-        found = nodes.get(name)
+        entry = nodes.get(name)
         if not values:
-            if found is not None:
+            if entry is not None:
                 nodes.remove(name)
             return
-        if not isinstance(found, MutableMapping):
-            found = nodes[name] = tomlkit.table()
-        for key in [key for key in found if key not in values]:
-            found.remove(key)
+        if not isinstance(entry, MutableMapping):
+            entry = nodes[name] = tomlkit.table()
+        for key in [key for key in entry if key not in values]:
+            entry.remove(key)
         for key, value in values.items():
-            if found.get(key) != value:
-                found[key] = value
+            if entry.get(key) != value:
+                entry[key] = value
 
     _edit(path, "nodes", edit)
 
 
-def spare(path: Path, rule: str, name: str) -> None:
+def mute_alarm(path: Path, rule: str, name: str) -> None:
     """Adds a name to those for which an alarm never rings, in ``[alarms.RULE]``. Raises ``ConfigRefused``."""
 
     def edit(alarms: Any) -> None:
         import tomlkit
 
-        found = alarms.setdefault(rule, tomlkit.table())
-        names = found.get("off")
-        found["off"] = [*(names if isinstance(names, list) else ()), name]
+        entry = alarms.setdefault(rule, tomlkit.table())
+        names = entry.get("off")
+        entry["off"] = [*(names if isinstance(names, list) else ()), name]
 
     _edit(path, "alarms", edit)
 
@@ -80,40 +80,40 @@ def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
 
     real = path.resolve()
     try:
-        written = real.read_bytes().decode("utf-8") if real.exists() else ""
-        marked = written[: written.startswith("\ufeff")]
-        document = tomlkit.parse(written.removeprefix(marked))
+        content = real.read_bytes().decode("utf-8") if real.exists() else ""
+        bom = content[: content.startswith("\ufeff")]
+        document = tomlkit.parse(content.removeprefix(bom))
     except (TOMLKitError, UnicodeDecodeError) as error:
-        raise ConfigRefused(f"{path} is not TOML, so nothing is written into it: {error}.") from error
+        raise ConfigWriteError(f"{path} is not TOML, so nothing is written into it: {error}.") from error
     except OSError as error:
-        raise ConfigRefused(f"{path} cannot be read: {error.strerror}.") from error
+        raise ConfigWriteError(f"{path} cannot be read: {error.strerror}.") from error
     try:
         if heading not in document:
             document[heading] = tomlkit.table(is_super_table=True)
         edit(document[heading])
         text = tomlkit.dumps(document)
         tomlkit.parse(text)
-        text = marked + text
+        text = bom + text
     except (TOMLKitError, TypeError, AttributeError) as error:
-        raise ConfigRefused(f"[{heading}] of {path} cannot be changed: {error}.") from error
+        raise ConfigWriteError(f"[{heading}] of {path} cannot be changed: {error}.") from error
     _replace(real, text, path)
 
 
-def _replace(real: Path, text: str, shown: Path) -> None:
+def _replace(real: Path, text: str, display_path: Path) -> None:
     """Writes beside the file and puts it in its place, with its mode; a new one is for its owner only."""
     try:
         real.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         mode = real.stat().st_mode & 0o7777 if real.exists() else 0o600
-        descriptor, made = tempfile.mkstemp(prefix=f".{real.name}-", dir=real.parent)
+        descriptor, temp_path = tempfile.mkstemp(prefix=f".{real.name}-", dir=real.parent)
         try:
             with os.fdopen(descriptor, "w", encoding="utf-8", newline="") as file:
                 file.write(text)
                 file.flush()
                 os.fsync(file.fileno())
-            os.chmod(made, mode)
-            os.replace(made, real)
+            os.chmod(temp_path, mode)
+            os.replace(temp_path, real)
         except BaseException:
-            os.unlink(made)
+            os.unlink(temp_path)
             raise
     except OSError as error:
-        raise ConfigRefused(f"{shown} cannot be written: {error.strerror}.") from error
+        raise ConfigWriteError(f"{display_path} cannot be written: {error.strerror}.") from error

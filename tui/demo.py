@@ -86,16 +86,16 @@ class DemoCluster(EngineCluster):
     def __init__(self, demo: DemoTransport, engine_for: Callable[..., Engine], **options: Any) -> None:
         super().__init__(engine_for(demo), **options)
         self._demo, self._engine_for, self._all = demo, engine_for, False
-        self.subscribe(self._meet)
+        self.subscribe(self._sync_nodes)
 
     def watch(self, interest: Interest) -> None:
         """Sets the data that the screen needs."""
         super().watch(interest)
         if (interest.load or interest.kinds & PER_NODE) and not self._all:
             self._all = True
-            self._meet()
+            self._sync_nodes()
 
-    def _meet(self, _: Changes | None = None) -> None:
+    def _sync_nodes(self, _: Changes | None = None) -> None:
         for node in self.snapshot.nodes.values() if self._all and self.snapshot.engine is not None else ():
             if node.state != "down" and node.id not in self._others and node.id != self.snapshot.node_id:
                 self.add(node.id, self._engine_for(DemoNode(self._demo, node.hostname)))
@@ -118,20 +118,20 @@ class DemoCluster(EngineCluster):
 
         from backends.watcher.history import SHORT
 
-        past, chance = super().history(name), Random(name)
+        past, rng = super().history(name), Random(name)
         if not past:
             return past
-        first, parts = past[0], [chance.uniform(0.5, 1.5) for _ in range(SHORT)][len(past) :]
-        made = [replace(first, cpu=first.cpu * n, received=first.received * n, sent=first.sent * n) for n in parts]
-        return [*made, *past]
+        first, factors = past[0], [rng.uniform(0.5, 1.5) for _ in range(SHORT)][len(past) :]
+        padding = [replace(first, cpu=first.cpu * n, received=first.received * n, sent=first.sent * n) for n in factors]
+        return [*padding, *past]
 
     def _name_of(self, address: str) -> str:
         from backends.fake.sockets import OUTSIDE, OUTSIDE_NAME
 
         return OUTSIDE_NAME if address == OUTSIDE else address
 
-    async def _need(self, node_id: str) -> None:
+    async def _ensure_connected(self, node_id: str) -> None:
         self._all = True
-        self._meet()
+        self._sync_nodes()
         if node_id in self._others:
-            await self._settled(node_id)
+            await self._wait_for_link(node_id)

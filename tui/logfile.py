@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from tui.cli import StartOptions
 
 #: Bytes after which a new file is begun, and how many old ones stay beside it: ``dnet-tui.log.1`` is the youngest.
-FULL, KEPT = 10_000_000, 9
+MAX_BYTES, BACKUP_COUNT = 10_000_000, 9
 
 
 class LogFile(RotatingFileHandler):
@@ -24,7 +24,7 @@ class LogFile(RotatingFileHandler):
     def __init__(self, path: str) -> None:
         """Raises ``OSError`` where it cannot be written."""
         os.makedirs(os.path.dirname(path) or ".", mode=0o700, exist_ok=True)
-        super().__init__(path, maxBytes=FULL, backupCount=KEPT, encoding="utf-8")
+        super().__init__(path, maxBytes=MAX_BYTES, backupCount=BACKUP_COUNT, encoding="utf-8")
         self.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s %(message)s"))
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -49,7 +49,7 @@ def _is_at(path: str, descriptor: int) -> bool:
         return False
 
 
-def begin(options: StartOptions) -> str:
+def start_logging(options: StartOptions) -> str:
     """Begins to log. Why that cannot be done, as a sentence, or nothing."""
     path = options.log_file or log_path()
     root = logging.getLogger()
@@ -58,7 +58,7 @@ def begin(options: StartOptions) -> str:
     except OSError as error:
         # Without any, Python writes warnings to stderr.
         root.addHandler(logging.NullHandler())
-        return f"Nothing is logged. {folders.unwritable(path, error)}"
+        return f"Nothing is logged. {folders.write_error_message(path, error)}"
     root.setLevel(logging.DEBUG if options.debug else logging.WARNING)
     if options.debug:
         # Textual and the SDK's HTTP library tell of every event: that is not what we look for.

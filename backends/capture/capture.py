@@ -16,29 +16,29 @@ from collections.abc import Callable, Collection, Iterable
 import msgspec
 
 from backends.api import Cluster, Interest
-from backends.capture.book import KEPT, Book, Caught
+from backends.capture.options import CaptureOptions
+from backends.capture.packet_log import MAX_PACKETS, CapturedPacket, PacketLog
 from backends.capture.pcap import PcapFile
-from backends.capture.wanted import Wanted
 from backends.errors import BackendError, Unsupported
-from backends.inside.answers import Caught as Part
 from backends.inside.client import NodeProgram
-from backends.inside.entrance import NeedsHelper
 from backends.inside.on_node.capturing import RECORD
+from backends.inside.probes import NeedsHelper
+from backends.inside.responses import CaptureChunk as Part
 from backends.model import RUNNING, Container, Key, Kind, Snapshot, Task
 from backends.model.load import ID_LENGTH
 from backends.state.relations import relations
 from backends.traffic.owners import Owner, Owners
 
 #: MiB of a file where nothing else is said.
-SIZE = 50
+DEFAULT_FILE_MIB = 50
 #: Seconds between two looks at what came, after which names are looked up anew, and before a lost node is tried again.
-_BEAT, _NAMES, _AGAIN = 0.1, 5.0, 3.0
+_POLL_INTERVAL, _NAME_REFRESH_INTERVAL, _RETRY_DELAY = 0.1, 5.0, 3.0
 #: Seconds that a node goes on without being asked to, and between two such requests.
-_HELD, _HOLD = 20.0, 6.0
+_LEASE, _KEEPALIVE_INTERVAL = 20.0, 6.0
 #: Seconds that packets of other nodes wait for one that tells nothing.
-_HANGS = 5.0
+_STALL_TIMEOUT = 5.0
 #: Seconds by which a node's clock may differ before its times are set right.
-_APART = 0.1
+_MAX_CLOCK_OFFSET = 0.1
 _numbers = itertools.count()
 _read_part = msgspec.json.Decoder(Part).decode
 
@@ -51,23 +51,23 @@ def interest(snapshot: Snapshot) -> Interest:
 
 def running(snapshot: Snapshot, keys: Iterable[Key]) -> dict[str, str]:
     """Returns the node of each running container of services, tasks, containers and networks, by its ID."""
-    known, found = relations(snapshot), dict[str, str]()
+    index, nodes = relations(snapshot), dict[str, str]()
     for key in keys:
         tasks: Iterable[Task]
         containers: Iterable[Container]
         network = snapshot.networks.get(key.id)
         if network is not None:
-            tasks, containers = known.tasks_in(key.id), known.containers_in(network)
+            tasks, containers = index.tasks_in(key.id), index.containers_in(network)
         elif key.kind is Kind.SERVICE:
-            tasks, containers = known.tasks_of(key.id), known.containers_of(key.id)
+            tasks, containers = index.tasks_of(key.id), index.containers_of(key.id)
         else:
             tasks = filter(None, (snapshot.tasks.get(key.id),))
             containers = filter(None, (snapshot.containers.get(key.id),))
         # A node that is down still has running tasks, as far as the managers know.
         up = [t for t in tasks if t.container_id and t.state == "running" and not _is_down(snapshot, t.node_id)]
-        found.update((t.container_id, t.node_id) for t in up)
-        found.update((c.id, c.node_id) for c in containers if c.state in RUNNING)
-    return found
+        nodes.update((t.container_id, t.node_id) for t in up)
+        nodes.update((c.id, c.node_id) for c in containers if c.state in RUNNING)
+    return nodes
 
 
 def _is_down(snapshot: Snapshot, node_id: str) -> bool:
@@ -82,15 +82,15 @@ class Capture:
         self,
         cluster: Cluster,
         keys: Collection[Key],
-        wanted: Wanted,
+        options: CaptureOptions,
         changed: Callable[[], None] = lambda: None,
-        kept: int = KEPT,
+        max_packets: int = MAX_PACKETS,
     ) -> None:
-        self._cluster, self.keys, self.wanted, self._changed = cluster, keys, wanted, changed
-        self.book = Book(self._who, self._save, kept)
+        self._cluster, self.keys, self.options, self._changed = cluster, keys, options, changed
+        self.packet_log = PacketLog(self._resolve, self._save, max_packets)
         self._networks = {key.id for key in keys if key.kind is Kind.NETWORK}
         if len(self._networks) == len(keys):
-            self.book.wants = self._is_there
+            self.packet_log.accepts = self._is_on_network
         self.nodes: dict[str, str] = {}
         """Node of each container, by ID."""
         self.problems: dict[str, str] = {}
@@ -99,31 +99,31 @@ class Capture:
         self.since = time.time()
         self.ended = ""
         """Why it ended by itself, as a sentence."""
-        self._ahead: dict[str, float] = {}
+        self._clock_offsets: dict[str, float] = {}
         """Seconds by which the clocks of nodes differ from ours, at least."""
         self._names: dict[tuple[str, str], tuple[str, frozenset[str]]] = {}
         self._owners = Owners(cluster.snapshot, tasks=True)
-        self._told: dict[str, tuple[float, set[str]]] = {}
+        self._reported: dict[str, tuple[float, set[str]]] = {}
         """Time until which each node has told what it caught, and its containers."""
-        self._looked = 0.0
+        self._refreshed_at = 0.0
 
     async def run(self) -> None:
         """Captures until it is cancelled, or until its file is full."""
         listening: list[asyncio.Task[None]] = []
         try:
             while not self.ended:
-                if time.monotonic() - self._looked > _NAMES or not self.nodes:
-                    listening += [asyncio.create_task(self._listen(*one)) for one in self._look()]
-                late = time.time() - _HANGS
-                told = [one for one in self._told.values() if one[0] > late]
-                self.book.listening = {id for _, ids in told for id in ids}
-                done = self.book.settle(min((until for until, _ in told), default=late))
+                if time.monotonic() - self._refreshed_at > _NAME_REFRESH_INTERVAL or not self.nodes:
+                    listening += [asyncio.create_task(self._listen(*one)) for one in self._refresh()]
+                late = time.time() - _STALL_TIMEOUT
+                reported = [one for one in self._reported.values() if one[0] > late]
+                self.packet_log.listening = {id for _, ids in reported for id in ids}
+                done = self.packet_log.settle(min((until for until, _ in reported), default=late))
                 self._write()
                 self._changed()
                 for task in listening:
                     if task.done():
                         task.result()  # raises what went wrong there
-                await asyncio.sleep(_BEAT if done else 0)
+                await asyncio.sleep(_POLL_INTERVAL if done else 0)
         finally:
             for task in listening:
                 task.cancel()
@@ -153,44 +153,46 @@ class Capture:
 
     # Names
 
-    def _look(self) -> list[tuple[str, list[str]]]:
+    def _refresh(self) -> list[tuple[str, list[str]]]:
         """Looks names up anew; returns the containers that are new, by their nodes."""
-        snapshot, self._looked = self._cluster.snapshot, time.monotonic()
+        snapshot, self._refreshed_at = self._cluster.snapshot, time.monotonic()
         self._owners, self._names = Owners(snapshot, tasks=True), {}
         new = defaultdict[str, list[str]](list)
         for side, key in enumerate(self.keys if len(self.keys) > 1 else ()):
-            self.book.sides.update(dict.fromkeys(running(snapshot, (key,)), side))
+            self.packet_log.sides.update(dict.fromkeys(running(snapshot, (key,)), side))
         for id, node_id in running(snapshot, self.keys).items():
             if id in self.nodes:
                 continue
             self.nodes[id] = node_id
             member, container = self._owners.member(node_id, id[:ID_LENGTH]), snapshot.containers.get(id)
-            self.book.places[id] = member.party.name if member else id[:ID_LENGTH]
-            if container is not None and container.network_mode == "host" and not self.wanted.port:
+            self.packet_log.containers[id] = member.party.name if member else id[:ID_LENGTH]
+            if container is not None and container.network_mode == "host" and not self.options.port:
                 self.problems[id] = "it has its node's own network, where this would catch itself: name a port"
             else:
                 new[node_id].append(id)
         return list(new.items())
 
-    def _who(self, place: str, address: str) -> tuple[str, frozenset[str]]:
+    def _resolve(self, container_id: str, address: str) -> tuple[str, frozenset[str]]:
         """Name of an address, and the containers that can have it."""
-        found = self._names.get((place, address))
-        if found is None:
-            found = self._names[place, address] = self._named(self._owners.owner(self.nodes[place], address), address)
-        return found
+        resolved = self._names.get((container_id, address))
+        if resolved is None:
+            resolved = self._names[container_id, address] = self._describe_owner(
+                self._owners.owner(self.nodes[container_id], address), address
+            )
+        return resolved
 
-    def _is_there(self, place: str, address: str) -> bool:
+    def _is_on_network(self, container_id: str, address: str) -> bool:
         """Tells whether a container has an address on the networks that are captured."""
-        network = self._owners.owner(self.nodes[place], address).network
+        network = self._owners.owner(self.nodes[container_id], address).network
         return network is not None and network.id in self._networks
 
-    def _named(self, owner: Owner, address: str) -> tuple[str, frozenset[str]]:
+    def _describe_owner(self, owner: Owner, address: str) -> tuple[str, frozenset[str]]:
         if owner.service is not None:
             return owner.service.name, frozenset(running(self._cluster.snapshot, (owner.service.key,)))
         if owner.member is not None and owner.member.id:
             id = next((id for id in self.nodes if id.startswith(owner.member.id)), owner.member.id)
             return owner.member.party.name, frozenset({id})
-        if owner.hides:
+        if owner.is_opaque:
             return "balancer", frozenset((*self.nodes, ""))
         return owner.member.party.name if owner.member is not None else address, frozenset()
 
@@ -200,54 +202,58 @@ class Capture:
         """Reads what a node catches; begins again when its connection was lost."""
         while True:
             try:
-                await self._read(node_id, await self._cluster.inside.into(node_id), ids)
+                await self._read(node_id, await self._cluster.inside.probe(node_id), ids)
                 return
             except BackendError as error:
                 self.problems[node_id] = f"{error} {error.hint}".strip()
                 if isinstance(error, (NeedsHelper, Unsupported)):
                     return
-            await asyncio.sleep(_AGAIN)
+            await asyncio.sleep(_RETRY_DELAY)
 
     async def _read(self, node_id: str, program: NodeProgram, ids: list[str]) -> None:
         name = f"{os.getpid()}-{next(_numbers)}"
-        await program.ask(Part, "hold", name=name, seconds=_HELD)
-        asked = self.wanted
-        holding = asyncio.create_task(_hold(program, name))
+        await program.request(Part, "hold", name=name, seconds=_LEASE)
+        options = self.options
+        holding = asyncio.create_task(_keep_alive(program, name))
         try:
             async with contextlib.aclosing(
                 program.parts(
-                    "capture", name=name, places=ids, port=asked.port, protocol=asked.protocol, most=asked.most
+                    "capture", name=name, places=ids, port=options.port, protocol=options.protocol, most=options.snaplen
                 )
             ) as parts:
                 async for line in parts:
                     self.problems.pop(node_id, None)
-                    self._take(node_id, name, ids, _read_part(line))
+                    self._on_part(node_id, name, ids, _read_part(line))
                     await asyncio.sleep(0)  # many may have waited; keys come first
         finally:
             holding.cancel()
-            self._told.pop(name, None)
+            self._reported.pop(name, None)
             with contextlib.suppress(BackendError, TimeoutError):
                 async with asyncio.timeout(1.0):
-                    await program.ask(Part, "hold", name=name, seconds=0)
+                    await program.request(Part, "hold", name=name, seconds=0)
 
-    def _take(self, node_id: str, name: str, ids: list[str], part: Part) -> None:
+    def _on_part(self, node_id: str, name: str, ids: list[str], part: Part) -> None:
         self.problems.update(part.problems)
         now = time.time()
-        ahead = self._ahead[node_id] = max(self._ahead.get(node_id, -math.inf), part.now - now) if part.now else 0.0
-        ahead = ahead if abs(ahead) > _APART else 0.0
-        self._told[name] = part.now - ahead, {id for id in ids if id not in self.problems}
+        clock_offset = self._clock_offsets[node_id] = (
+            max(self._clock_offsets.get(node_id, -math.inf), part.now - now) if part.now else 0.0
+        )
+        clock_offset = clock_offset if abs(clock_offset) > _MAX_CLOCK_OFFSET else 0.0
+        self._reported[name] = part.now - clock_offset, {id for id in ids if id not in self.problems}
         for number, count in part.missed.items():
-            self.book.miss(ids[number], count, now)
+            self.packet_log.record_dropped(ids[number], count, now)
         data, at = zlib.decompress(binascii.a2b_base64(part.packets)) if part.packets else b"", 0
         while at < len(data):
-            number, way, when, length = RECORD.unpack_from(data, at)
+            number, direction, when, length = RECORD.unpack_from(data, at)
             at += RECORD.size + length
-            self.book.take(Caught(when / 1e9 - ahead, ids[number], way, data[at - length : at]))
+            self.packet_log.record(
+                CapturedPacket(when / 1e9 - clock_offset, ids[number], direction, data[at - length : at])
+            )
 
 
-async def _hold(program: NodeProgram, name: str) -> None:
+async def _keep_alive(program: NodeProgram, name: str) -> None:
     """Asks a node to go on, again and again: it ends by itself where nobody does."""
     while True:
-        await asyncio.sleep(_HOLD)
+        await asyncio.sleep(_KEEPALIVE_INTERVAL)
         with contextlib.suppress(BackendError):
-            await program.ask(Part, "hold", name=name, seconds=_HELD)
+            await program.request(Part, "hold", name=name, seconds=_LEASE)

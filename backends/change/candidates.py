@@ -13,8 +13,8 @@ from types import MappingProxyType
 from backends.change.cli.check_values import CAPABILITIES, SIGNALS
 from backends.change.cli.flags import Flag, Source
 from backends.change.names import find_network
-from backends.change.network.check import may_name
-from backends.change.network.subnets import Route, free, pools, taken
+from backends.change.network.check import is_valid_name
+from backends.change.network.subnets import SubnetRoute, free_subnets, pools, used_subnets
 from backends.model import EMPTY, Network, Node, Service, Snapshot
 from backends.state.drivers import DRIVERS
 from backends.state.wording import plural
@@ -29,7 +29,7 @@ class Candidate:
     """A description in a few words."""
     more: bool = False
     """True where more has to follow: ``spread=``, ``web=``."""
-    makes: str = ""
+    creates: str = ""
     """Name, at the end of ``text``, of a network that is created first when this is chosen."""
 
 
@@ -41,65 +41,65 @@ class CompletionContext:
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
     addresses: Sequence[tuple[str, str]] = ()
     """(address, interface) of the machine that the engine is on."""
-    routes: Sequence[Route] = ()
+    routes: Sequence[SubnetRoute] = ()
     api_version: str = ""
     paths: Callable[[str], Sequence[tuple[str, str]]] = lambda typed: ()
     """Paths of this machine for what is typed of one, each with what it is; a folder ends with a slash."""
     subject: Service | Node | None = None
     """The service or node of the line, for flags that take something from it."""
-    here: bool = False
+    is_local: bool = False
     """True where the engine is on this machine: sources of bind mounts are its paths."""
 
 
-def candidates(source: Source, known: CompletionContext) -> tuple[Candidate, ...]:
+def candidates(source: Source, context: CompletionContext) -> tuple[Candidate, ...]:
     """Lists all values of a source, in the order shown."""
-    found = _SOURCES.get(source)
-    return tuple(found(known)) if found is not None else ()
+    provider = _SOURCES.get(source)
+    return tuple(provider(context)) if provider is not None else ()
 
 
-def path_candidates(typed: str, known: CompletionContext) -> tuple[Candidate, ...]:
+def path_candidates(typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
     """Paths for what is typed of one: whole ones, a folder to be gone on from."""
-    return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in known.paths(typed))
+    return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in context.paths(typed))
 
 
 def choices(flag: Flag) -> tuple[Candidate, ...]:
     """The flag's own choices."""
-    given = flag.choices or (("true", "false") if flag.is_bool else ())
-    return tuple(Candidate(text, "the default" if text == flag.default else "") for text in given)
+    values = flag.choices or (("true", "false") if flag.is_bool else ())
+    return tuple(Candidate(text, "the default" if text == flag.default else "") for text in values)
 
 
-def _sorted(found: Mapping[str, str]) -> Iterator[Candidate]:
-    return (Candidate(name, detail) for name, detail in sorted(found.items()) if name)
+def _sorted(details: Mapping[str, str]) -> Iterator[Candidate]:
+    return (Candidate(name, detail) for name, detail in sorted(details.items()) if name)
 
 
-def _images(known: CompletionContext) -> Iterator[Candidate]:
+def _images(context: CompletionContext) -> Iterator[Candidate]:
     nodes: Counter[str] = Counter()
-    for image in known.snapshot.images.values():
+    for image in context.snapshot.images.values():
         nodes.update(tag for tag in set(image.tags) if tag != "<none>:<none>")
-    used = {service.image.partition("@")[0] for service in known.snapshot.services.values()}
-    found = {tag: f"on {plural(count, 'node')}" for tag, count in nodes.items()}
-    return _sorted({image: "used by a service" for image in used if image} | found)
+    used = {service.image.partition("@")[0] for service in context.snapshot.services.values()}
+    details = {tag: f"on {plural(count, 'node')}" for tag, count in nodes.items()}
+    return _sorted({image: "used by a service" for image in used if image} | details)
 
 
-def _networks(known: CompletionContext) -> Iterator[Candidate]:
+def _networks(context: CompletionContext) -> Iterator[Candidate]:
     """Offers networks of the swarm and of this engine; a name that several nodes have is one."""
-    snapshot = known.snapshot
+    snapshot = context.snapshot
     mine = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
     return _sorted({n.name: _network(n) for n in mine if not n.ingress})
 
 
-def service_networks(known: CompletionContext) -> Iterator[Candidate]:
+def service_networks(context: CompletionContext) -> Iterator[Candidate]:
     """Networks that a service can use: those of the whole swarm, and the host's."""
-    networks = known.snapshot.networks.values()
+    networks = context.snapshot.networks.values()
     return _sorted({n.name: _network(n) for n in networks if (n.is_swarm and not n.ingress) or n.name == "host"})
 
 
-def new_network(typed: str, known: CompletionContext) -> tuple[Candidate, ...]:
+def new_network(typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
     """Offers to create the network that is typed, where there is none and the name is valid."""
-    snapshot = known.snapshot
-    if not snapshot.is_manager or not may_name(typed) or find_network(snapshot, typed) is not None:
+    snapshot = context.snapshot
+    if not snapshot.is_manager or not is_valid_name(typed) or find_network(snapshot, typed) is not None:
         return ()
-    return (Candidate(typed, "new overlay network", makes=typed),)
+    return (Candidate(typed, "new overlay network", creates=typed),)
 
 
 def _network(network: Network) -> str:
@@ -107,19 +107,19 @@ def _network(network: Network) -> str:
     return f"{network.driver} {subnets}".strip()
 
 
-def _services(known: CompletionContext) -> Iterator[Candidate]:
-    return _sorted({s.name: s.image.partition("@")[0] for s in known.snapshot.services.values()})
+def _services(context: CompletionContext) -> Iterator[Candidate]:
+    return _sorted({s.name: s.image.partition("@")[0] for s in context.snapshot.services.values()})
 
 
-def _containers(known: CompletionContext) -> Iterator[Candidate]:
-    snapshot = known.snapshot
+def _containers(context: CompletionContext) -> Iterator[Candidate]:
+    snapshot = context.snapshot
     mine = (c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id))
     return _sorted({c.name: c.state for c in mine})
 
 
-def _nodes(known: CompletionContext) -> Iterator[Candidate]:
+def _nodes(context: CompletionContext) -> Iterator[Candidate]:
     """Host names, and the IDs of those whose name is another one's too."""
-    nodes = known.snapshot.nodes.values()
+    nodes = context.snapshot.nodes.values()
     names = Counter(node.hostname for node in nodes)
     return _sorted(
         {
@@ -129,14 +129,14 @@ def _nodes(known: CompletionContext) -> Iterator[Candidate]:
     )
 
 
-def _constraints(known: CompletionContext) -> Iterator[Candidate]:
+def _constraints(context: CompletionContext) -> Iterator[Candidate]:
     """Offers labels and other properties of nodes, with how many match: ``node.labels.zone==a``. Case does not count,
     as the scheduler compares them."""
-    nodes = known.snapshot.nodes
+    nodes = context.snapshot.nodes
     texts: dict[str, None] = {}
     count: Counter[tuple[str, str]] = Counter()
 
-    def has(key: str, value: str) -> None:
+    def add(key: str, value: str) -> None:
         if value:
             texts[f"{key}=={value}"] = None
             count[key, value.casefold()] += 1
@@ -144,30 +144,30 @@ def _constraints(known: CompletionContext) -> Iterator[Candidate]:
     for node in nodes.values():
         for kind, labels in (("node", node.labels), ("engine", node.engine_labels)):
             for key, value in labels.items():
-                has(f"{kind}.labels.{key}", value)
+                add(f"{kind}.labels.{key}", value)
     for key in ("hostname", "role", "platform.os", "platform.arch"):
-        of = {"platform.os": "os", "platform.arch": "architecture"}.get(key, key)
+        attribute = {"platform.os": "os", "platform.arch": "architecture"}.get(key, key)
         for node in nodes.values():
-            has(f"node.{key}", getattr(node, of))
+            add(f"node.{key}", getattr(node, attribute))
     for text in texts:
         key, _, value = text.partition("==")
         yield Candidate(text, f"matches {count[key, value.casefold()]} of {len(nodes)}")
 
 
-def preferences(known: CompletionContext) -> Iterator[Candidate]:
+def preferences(context: CompletionContext) -> Iterator[Candidate]:
     """Keys that tasks may be spread over: ``spread=node.labels.zone``."""
     values: dict[str, set[str]] = {}
-    for node in known.snapshot.nodes.values():
+    for node in context.snapshot.nodes.values():
         for kind, labels in (("node", node.labels), ("engine", node.engine_labels)):
             for key, value in labels.items():
                 values.setdefault(f"{kind}.labels.{key}", set()).add(value)
     return (Candidate(f"spread={key}", plural(len(values[key]), "value")) for key in sorted(values))
 
 
-def _volumes(known: CompletionContext) -> Iterator[Candidate]:
+def _volumes(context: CompletionContext) -> Iterator[Candidate]:
     where: dict[str, set[str]] = {}
-    for volume in known.snapshot.volumes.values():
-        node = known.snapshot.nodes.get(volume.node_id)
+    for volume in context.snapshot.volumes.values():
+        node = context.snapshot.nodes.get(volume.node_id)
         where.setdefault(volume.name, set()).add(node.name if node is not None else "")
     return _sorted({name: f"on {', '.join(sorted(on))}" if any(on) else "" for name, on in where.items()})
 
@@ -175,8 +175,8 @@ def _volumes(known: CompletionContext) -> Iterator[Candidate]:
 def _plugins(
     kind: str, described: Mapping[str, str] = MappingProxyType({})
 ) -> Callable[[CompletionContext], Iterator[Candidate]]:
-    def found(known: CompletionContext) -> Iterator[Candidate]:
-        nodes = list(known.snapshot.nodes.values())
+    def provider(context: CompletionContext) -> Iterator[Candidate]:
+        nodes = list(context.snapshot.nodes.values())
         have = Counter(p.name for n in nodes for p in n.plugins if p.type.lower() == kind)
         return _sorted(
             {
@@ -186,46 +186,49 @@ def _plugins(
             }
         )
 
-    return found
+    return provider
 
 
-def _subnets(known: CompletionContext) -> Iterator[Candidate]:
-    used = taken(known.snapshot, known.routes)
+def _subnets(context: CompletionContext) -> Iterator[Candidate]:
+    used = used_subnets(context.snapshot, context.routes)
     for overlay, what in ((True, "free, for overlays"), (False, "free, for bridges")):
-        for subnet in free(used, pools(known.snapshot, overlay), 3):
+        for subnet in free_subnets(used, pools(context.snapshot, overlay), 3):
             yield Candidate(subnet, what)
 
 
-def removable(name: str, of: Service | Node, known: CompletionContext) -> tuple[Candidate, ...]:
+def removable(name: str, subject: Service | Node, context: CompletionContext) -> tuple[Candidate, ...]:
     """Values that a flag such as ``env-rm`` can take from a service or node; ``name`` is ``env``."""
-    return tuple(Candidate(text, detail) for text, detail in _removable(name, of, known) if text)
+    return tuple(Candidate(text, detail) for text, detail in _removable(name, subject, context) if text)
 
 
-def _removable(name: str, of: Service | Node, known: CompletionContext) -> Iterable[tuple[str, str]]:
+def _removable(name: str, subject: Service | Node, context: CompletionContext) -> Iterable[tuple[str, str]]:
     if name == "label":
-        return of.labels.items()
-    if isinstance(of, Node):
+        return subject.labels.items()
+    if isinstance(subject, Node):
         return ()
-    networks = known.snapshot.networks
-    found: Mapping[str, Iterable[tuple[str, str]]] = {
-        "container-label": of.container_labels.items(),
-        "env": ((text.partition("=")[0], "") for text in of.env),
-        "publish": ((str(p.target), f"published as {p.published}, {p.protocol}") for p in of.ports),
-        "mount": ((m.target, f"{m.type} {m.source}".strip()) for m in of.mounts),
+    networks = context.snapshot.networks
+    values: Mapping[str, Iterable[tuple[str, str]]] = {
+        "container-label": subject.container_labels.items(),
+        "env": ((text.partition("=")[0], "") for text in subject.env),
+        "publish": ((str(p.target), f"published as {p.published}, {p.protocol}") for p in subject.ports),
+        "mount": ((m.target, f"{m.type} {m.source}".strip()) for m in subject.mounts),
         "network": (
-            (networks[n.target].name if n.target in networks else n.target, ", ".join(n.aliases)) for n in of.networks
+            (networks[n.target].name if n.target in networks else n.target, ", ".join(n.aliases))
+            for n in subject.networks
         ),
-        "config": of.configs,
-        "secret": of.secrets,
-        "constraint": ((text, "") for text in of.constraints),
-        "placement-pref": ((text if text.startswith("spread=") else f"spread={text}", "") for text in of.preferences),
+        "config": subject.configs,
+        "secret": subject.secrets,
+        "constraint": ((text, "") for text in subject.constraints),
+        "placement-pref": (
+            (text if text.startswith("spread=") else f"spread={text}", "") for text in subject.preferences
+        ),
     }
-    return found.get(name, ())
+    return values.get(name, ())
 
 
-def _words(words: Iterable[str]) -> Callable[[CompletionContext], Iterator[Candidate]]:
-    found = tuple(map(Candidate, words))
-    return lambda _: iter(found)
+def _fixed(words: Iterable[str]) -> Callable[[CompletionContext], Iterator[Candidate]]:
+    fixed = tuple(map(Candidate, words))
+    return lambda _: iter(fixed)
 
 
 _SOURCES: Mapping[Source, Callable[[CompletionContext], Iterator[Candidate]]] = MappingProxyType(
@@ -242,8 +245,8 @@ _SOURCES: Mapping[Source, Callable[[CompletionContext], Iterator[Candidate]]] = 
         Source.STACK: lambda known: _sorted(dict.fromkeys(known.snapshot.stacks, "stack")),
         Source.NETWORK_DRIVER: _plugins("network", DRIVERS),
         Source.LOG_DRIVER: _plugins("log"),
-        Source.CAPABILITY: _words(("ALL", *(f"CAP_{name}" for name in CAPABILITIES))),
-        Source.SIGNAL: _words(f"SIG{name}" for name in SIGNALS),
+        Source.CAPABILITY: _fixed(("ALL", *(f"CAP_{name}" for name in CAPABILITIES))),
+        Source.SIGNAL: _fixed(f"SIG{name}" for name in SIGNALS),
         Source.ADDRESS: lambda known: (Candidate(address, interface) for address, interface in known.addresses),
         Source.SUBNET: _subnets,
         Source.ENVIRONMENT: lambda known: (

@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from backends.api import Cluster
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import OptionSet
-from backends.change.cli.surroundings import Surroundings
 from backends.change.container.plan import pruned
 from backends.change.container.requests import ContainerPrune
 from backends.change.image import prune as images
@@ -19,7 +19,7 @@ from backends.change.network.users import seen_from
 from backends.change.pruning import complete, with_default_filters
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
-from backends.change.volume.verbs import VolumePrune, never_pruned
+from backends.change.volume.verbs import VolumePrune, prune_exemption
 from backends.model import Image, Snapshot, Volume
 from backends.state.relations import relations
 
@@ -44,15 +44,15 @@ class CleanUp:
 
 async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
     """Only reads. Raises ``BackendError``."""
-    engine, around = await cluster.engine_at(node_id), Surroundings()
+    engine, env = await cluster.engine_at(node_id), CommandEnvironment()
     changer = Changer(cluster, Journal(None), node_id=node_id, node_engine=None if engine is cluster.engine else engine)
     snapshot = await changer.survey(_ALL_IMAGES)
     try:
-        containers, _ = await complete(ContainerPrune(), snapshot, engine, around)
-        builder, _ = await complete(BuilderPrune(), snapshot, engine, around)
-        pruning = images.image_pruning(*await images.complete(_ALL_IMAGES, snapshot, engine, around))
+        containers, _ = await complete(ContainerPrune(), snapshot, engine, env)
+        builder, _ = await complete(BuilderPrune(), snapshot, engine, env)
+        pruning = images.image_pruning(*await images.complete(_ALL_IMAGES, snapshot, engine, env))
     except BadCommand as refused:
-        return CleanUp(refusal=refused.errors[0].sentence)
+        return CleanUp(refusal=refused.errors[0].message)
     return CleanUp(
         frozenset(container.id for container in pruned(containers, snapshot)),
         frozenset(image.image_id for image in pruning.removed),
@@ -62,15 +62,15 @@ async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
     )
 
 
-def prunable(things: Sequence[Image | Volume], snapshot: Snapshot) -> list[Image | Volume]:
+def prunable(objects: Sequence[Image | Volume], snapshot: Snapshot) -> list[Image | Volume]:
     """Those of the images or volumes that a prune with ``--all`` selects on their nodes. Raises ``BadCommand``."""
     chosen: set[str] = set()
-    for node_id in {thing.node_id for thing in things if isinstance(thing, Image)}:
+    for node_id in {thing.node_id for thing in objects if isinstance(thing, Image)}:
         chosen |= _prunable_images(seen_from(snapshot, node_id))
-    if volumes := [thing for thing in things if isinstance(thing, Volume)]:
+    if volumes := [thing for thing in objects if isinstance(thing, Volume)]:
         matches = with_default_filters(VolumePrune(), os.environ).validate(snapshot).matches
-        chosen |= {volume.id for volume in volumes if matches(volume) and not never_pruned(volume)}
-    return [thing for thing in things if thing.id in chosen and not relations(snapshot).users(thing.key)]
+        chosen |= {volume.id for volume in volumes if matches(volume) and not prune_exemption(volume)}
+    return [thing for thing in objects if thing.id in chosen and not relations(snapshot).users(thing.key)]
 
 
 def _prunable_images(snapshot: Snapshot) -> set[str]:
@@ -80,4 +80,4 @@ def _prunable_images(snapshot: Snapshot) -> set[str]:
         reason = "docker's pruneFilters have until, and only the engine knows when an image was pulled"
         raise refuse(reason, "filter", "use :docker image prune --all")
     specs = images.service_images(snapshot)
-    return {image.id for image in images.selected(request, snapshot) if not images.needed(image, specs)}
+    return {image.id for image in images.selected(request, snapshot) if not images.reason_to_keep(image, specs)}

@@ -18,10 +18,10 @@ from backends.change.candidates import (
     removable,
     service_networks,
 )
+from backends.change.cli.environment import newer
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Source
-from backends.change.cli.pflags import Parsed, begun_flags
-from backends.change.cli.surroundings import newer
+from backends.change.cli.pflags import Parsed, read_partial_flags
 from backends.change.cli.value_types import ULIMIT_NAMES
 from backends.change.cli.words import Word, line_words
 from backends.change.line import docker_words
@@ -67,7 +67,7 @@ _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType
 )
 
 
-def complete(text: str, cursor: int, known: CompletionContext) -> Completion:
+def complete(text: str, cursor: int, context: CompletionContext) -> Completion:
     """Completes the word at the cursor; text behind it is left alone. Empty where nothing is known."""
     head = text[:cursor]
     words = _words(head)
@@ -78,15 +78,15 @@ def complete(text: str, cursor: int, known: CompletionContext) -> Completion:
     rest = docker_words(before)
     if isinstance(rest, FlagError):
         return Completion(cursor, cursor)
-    subject = _subject([word.text for word in _words(text) or ()], known.snapshot)
-    found = _at(rest, typed.text, replace(known, subject=subject))
-    return replace(found, start=typed.start, end=cursor)
+    subject = _subject([word.text for word in _words(text) or ()], context.snapshot)
+    completion = _complete_word(rest, typed.text, replace(context, subject=subject))
+    return replace(completion, start=typed.start, end=cursor)
 
 
 def _subject(words: Sequence[str], snapshot: Snapshot) -> Service | Node | None:
     """Finds the service or node of a line: it stands at its end."""
-    things: Iterable[Service | Node] = (snapshot.services if "service" in words[:3] else snapshot.nodes).values()
-    return next((thing for thing in things if thing.name in words[2:] or thing.id in words[2:]), None)
+    objects: Iterable[Service | Node] = (snapshot.services if "service" in words[:3] else snapshot.nodes).values()
+    return next((thing for thing in objects if thing.name in words[2:] or thing.id in words[2:]), None)
 
 
 def _words(head: str) -> tuple[Word, ...] | None:
@@ -98,7 +98,7 @@ def _words(head: str) -> tuple[Word, ...] | None:
     return None
 
 
-def _at(before: tuple[Word, ...], typed: str, known: CompletionContext) -> Completion:
+def _complete_word(before: tuple[Word, ...], typed: str, context: CompletionContext) -> Completion:
     if not before:
         return _completion(typed, map(Candidate, NOUNS))
     if len(before) == 1:
@@ -107,92 +107,100 @@ def _at(before: tuple[Word, ...], typed: str, known: CompletionContext) -> Compl
     verb = verb_named(*(word.text for word in before[:2]))
     if verb is None:
         return Completion(0, 0)
-    where = begun_flags(before[2:], verb.table, interspersed=verb.interspersed)
-    if where.awaiting is not None:
-        return _value(where.awaiting, "", typed, known)
-    if not where.ended and typed.startswith("-"):
+    parsed = read_partial_flags(before[2:], verb.table, interspersed=verb.interspersed)
+    if parsed.awaiting is not None:
+        return _value(parsed.awaiting, "", typed, context)
+    if not parsed.ended and typed.startswith("-"):
         name, equals, value = typed[2:].partition("=")
         flag = verb.table.get(name) if typed.startswith("--") else None
         if equals:
-            return _value(flag, f"--{name}=", value, known) if flag is not None else Completion(0, 0)
-        return _completion(typed, _flags(verb, where.given, known))
-    return _argument(verb, where, typed, known)
+            return _value(flag, f"--{name}=", value, context) if flag is not None else Completion(0, 0)
+        return _completion(typed, _flags(verb, parsed.values, context))
+    return _argument(verb, parsed, typed, context)
 
 
-def _flags(verb: AnyVerb, given: Container[str], known: CompletionContext) -> Iterator[Candidate]:
+def _flags(verb: AnyVerb, given: Container[str], context: CompletionContext) -> Iterator[Candidate]:
     """Flags that may still be given and that the engine has."""
     for flag in verb.table.values():
-        if (flag.repeatable or flag.name not in given) and not newer(flag.since, known.api_version):
+        if (flag.repeatable or flag.name not in given) and not newer(flag.since, context.api_version):
             yield Candidate(f"--{flag.name}", flag.help)
 
 
-def _argument(verb: AnyVerb, where: Parsed, typed: str, known: CompletionContext) -> Completion:
-    arguments = tuple(word.text for word in where.arguments)
+def _argument(verb: AnyVerb, parsed: Parsed, typed: str, context: CompletionContext) -> Completion:
+    arguments = tuple(word.text for word in parsed.arguments)
     number = len(arguments)
-    if verb.most is not None and number >= verb.most:
-        return _completion(typed, () if where.ended else _flags(verb, where.given, known))
+    if verb.max_args is not None and number >= verb.max_args:
+        return _completion(typed, () if parsed.ended else _flags(verb, parsed.values, context))
     source = verb.sources[min(number, len(verb.sources) - 1)] if verb.sources else Source.NONE
     if verb.name == "stack deploy" and not typed:
         return Completion(0, 0)  # the first name would put a new file onto a stack that nobody named
     if source is Source.CHOICES:
-        found: Iterable[Candidate] = map(Candidate, verb.arguments.strip("()").split("|"))
+        options: Iterable[Candidate] = map(Candidate, verb.arguments.strip("()").split("|"))
     else:
         # Each name once: ``service rm web web`` is nothing that is meant.
-        used = {argument.partition("=")[0] for argument in arguments} if verb.most is None else set()
-        some = path_candidates(typed, known) if source is Source.FILE else candidates(source, known)
-        snapshot = known.snapshot
-        found = (c for c in some if c.text not in used and verb.suits(c.text, arguments, snapshot))
+        used = {argument.partition("=")[0] for argument in arguments} if verb.max_args is None else set()
+        available = path_candidates(typed, context) if source is Source.FILE else candidates(source, context)
+        snapshot = context.snapshot
+        options = (c for c in available if c.text not in used and verb.suits(c.text, arguments, snapshot))
     if "=" in verb.arguments:
-        found = (Candidate(f"{c.text}=", _replicas(c.text, known) or c.detail, more=True) for c in found)
-    return replace(_completion(typed, found, source), source=source, typed=typed)
+        options = (Candidate(f"{c.text}=", _replicas(c.text, context) or c.detail, more=True) for c in options)
+    return replace(_completion(typed, options, source), source=source, typed=typed)
 
 
-def _replicas(name: str, known: CompletionContext) -> str:
-    service = next((s for s in known.snapshot.services.values() if s.name == name), None)
+def _replicas(name: str, context: CompletionContext) -> str:
+    service = next((s for s in context.snapshot.services.values() if s.name == name), None)
     return f"now {service.replicas}" if service is not None and service.replicas is not None else ""
 
 
-def _value(flag: Flag, ahead: str, typed: str, known: CompletionContext) -> Completion:
+def _value(flag: Flag, prefix: str, typed: str, context: CompletionContext) -> Completion:
     """Completes a flag's value; ``ahead`` is the part of the word before it: ``--network=``."""
-    _, part, _, source, _ = _of_value(flag, typed, known)
-    found = ((c, ahead + c.text) for c in value_candidates(flag, typed, known))
-    quoted = ((c, text, quoting.quote(text)) for c, text in found)
-    whole = tuple(replace(c, text=word) for c, text, word in quoted if not c.makes or word == text)
+    _, part, _, source, _ = _split_value(flag, typed, context)
+    prefixed = ((c, prefix + c.text) for c in value_candidates(flag, typed, context))
+    quoted = ((c, text, quoting.quote(text)) for c, text in prefixed)
+    whole = tuple(replace(c, text=word) for c, text, word in quoted if not c.creates or word == text)
     return Completion(0, 0, whole, flag.name, source, part)
 
 
-def _of_value(flag: Flag, typed: str, known: CompletionContext) -> tuple[str, str, Iterable[Candidate], Source, bool]:
+def _split_value(
+    flag: Flag, typed: str, context: CompletionContext
+) -> tuple[str, str, Iterable[Candidate], Source, bool]:
     """(finished part of the value, typed text of its last part, candidates for that, their source, whether more
     follows)."""
     keys = _FIELDS.get(flag.type.name)
     done, comma, field = typed.rpartition(",")
     key, equals, value = field.partition("=")
     if keys is not None and (comma or equals):
-        ahead = f"{done}{comma}"
+        prefix = f"{done}{comma}"
         if not equals:
             rest = (k for k in keys if f",{k}=" not in f",{done}")
-            return ahead, field, tuple(Candidate(f"{k}=", more=True) for k in rest), Source.NONE, False
-        behind = _mount_types(flag) if (flag.type.name, key) == ("mount", "type") else keys.get(key.lower(), ())
-        if behind is Source.VOLUME and "type=volume" not in done and "type=" in done:
-            behind = Source.FILE if "type=bind" in done else ()
-        of = behind if isinstance(behind, Source) else Source.NONE
-        among = tuple(map(Candidate, behind)) if isinstance(behind, tuple) else _of_source(flag, of, value, known)
-        return f"{ahead}{key}=", value, among, of, True
-    return "", typed, _plain(flag, typed, known), flag.source, False
+            return prefix, field, tuple(Candidate(f"{k}=", more=True) for k in rest), Source.NONE, False
+        allowed = _mount_types(flag) if (flag.type.name, key) == ("mount", "type") else keys.get(key.lower(), ())
+        if allowed is Source.VOLUME and "type=volume" not in done and "type=" in done:
+            allowed = Source.FILE if "type=bind" in done else ()
+        source = allowed if isinstance(allowed, Source) else Source.NONE
+        options = (
+            tuple(map(Candidate, allowed))
+            if isinstance(allowed, tuple)
+            else _source_candidates(flag, source, value, context)
+        )
+        return f"{prefix}{key}=", value, options, source, True
+    return "", typed, _plain(flag, typed, context), flag.source, False
 
 
-def value_candidates(flag: Flag, typed: str, known: CompletionContext) -> tuple[Candidate, ...]:
+def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
     """Completes a flag's value in a form field: whole values, nothing quoted."""
-    ahead, rest, among, source, more = _of_value(flag, typed, known)
-    found = tuple(Candidate(ahead + c.text, c.detail, c.more or more) for c in _fitting(rest, among, source))
-    return (*found, *_made(flag, ahead, rest, source, known))
+    prefix, rest, options, source, more = _split_value(flag, typed, context)
+    existing = tuple(Candidate(prefix + c.text, c.detail, c.more or more) for c in _matching(rest, options, source))
+    return (*existing, *_new_network_candidates(flag, prefix, rest, source, context))
 
 
-def _made(flag: Flag, ahead: str, typed: str, source: Source, known: CompletionContext) -> Iterator[Candidate]:
+def _new_network_candidates(
+    flag: Flag, prefix: str, typed: str, source: Source, context: CompletionContext
+) -> Iterator[Candidate]:
     """Offers to create the network that is typed, below the existing ones."""
     if flag.type is NETWORK and source is Source.NETWORK and not flag.name.endswith("-rm"):
-        for one in new_network(typed, known):
-            yield replace(one, text=ahead + one.text)
+        for candidate in new_network(typed, context):
+            yield replace(candidate, text=prefix + candidate.text)
 
 
 def _mount_types(flag: Flag) -> tuple[str, ...]:
@@ -200,36 +208,36 @@ def _mount_types(flag: Flag) -> tuple[str, ...]:
     return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
 
 
-def _plain(flag: Flag, typed: str, known: CompletionContext) -> Iterable[Candidate]:
+def _plain(flag: Flag, typed: str, context: CompletionContext) -> Iterable[Candidate]:
     if flag.choices or flag.is_bool:
         return choices(flag)
     if flag.name.endswith("-rm"):
-        return removable(flag.name.removesuffix("-rm"), known.subject, known) if known.subject is not None else ()
+        return removable(flag.name.removesuffix("-rm"), context.subject, context) if context.subject is not None else ()
     if flag.name.startswith("placement-pref"):
-        return preferences(known)
+        return preferences(context)
     if flag.type.name == "mount":
         return (Candidate(f"type={kind},", more=True) for kind in _mount_types(flag))
     if flag.type.name == "ulimit":
         return (Candidate(f"{name}=", more=True) for name in ULIMIT_NAMES)
-    return _of_source(flag, flag.source, typed, known)
+    return _source_candidates(flag, flag.source, typed, context)
 
 
-def _of_source(flag: Flag, source: Source, typed: str, known: CompletionContext) -> Iterable[Candidate]:
+def _source_candidates(flag: Flag, source: Source, typed: str, context: CompletionContext) -> Iterable[Candidate]:
     if source is Source.FILE:
         # The source of a bind mount is a path of the machine on which the task runs.
-        return path_candidates(typed, known) if known.here or flag.type.name != "mount" else ()
-    return service_networks(known) if flag.type is NETWORK else candidates(source, known)
+        return path_candidates(typed, context) if context.is_local or flag.type.name != "mount" else ()
+    return service_networks(context) if flag.type is NETWORK else candidates(source, context)
 
 
-def _completion(typed: str, among: Iterable[Candidate], source: Source = Source.NONE) -> Completion:
+def _completion(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> Completion:
     """Candidates that begin with the typed text, then those that contain it."""
-    fitting = _fitting(typed, among, source)
-    return Completion(0, 0, tuple(replace(c, text=quoting.quote(c.text)) for c in fitting))
+    matches = _matching(typed, options, source)
+    return Completion(0, 0, tuple(replace(c, text=quoting.quote(c.text)) for c in matches))
 
 
-def _fitting(typed: str, among: Iterable[Candidate], source: Source = Source.NONE) -> list[Candidate]:
+def _matching(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> list[Candidate]:
     """Paths fit already, also where their begin is written out (``~/``)."""
     if source is Source.FILE:
-        return list(among)
-    wanted = typed.lower()
-    return sorted((c for c in among if wanted in c.text.lower()), key=lambda c: not c.text.lower().startswith(wanted))
+        return list(options)
+    needle = typed.lower()
+    return sorted((c for c in options if needle in c.text.lower()), key=lambda c: not c.text.lower().startswith(needle))

@@ -23,7 +23,7 @@ class Severity(IntEnum):
 class Diagnostic:
     """A sentence about one flag or argument."""
 
-    sentence: str
+    message: str
     flag: str = ""
     """Name of the flag without dashes, or of the argument in capitals; empty for the whole."""
     severity: Severity = Severity.ERROR
@@ -33,30 +33,30 @@ class Diagnostic:
     """The KEY of the KEY=VALUE it is about, where the flag was given several."""
 
 
-def error(sentence: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
+def error(message: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
     """Makes an error: the engine would refuse it, or take it and never run it."""
-    return Diagnostic(sentence, flag, Severity.ERROR, instead, key)
+    return Diagnostic(message, flag, Severity.ERROR, instead, key)
 
 
-def warning(sentence: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
+def warning(message: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
     """Makes a warning: it would be done, and may not be intended."""
-    return Diagnostic(sentence, flag, Severity.WARNING, instead, key)
+    return Diagnostic(message, flag, Severity.WARNING, instead, key)
 
 
-def note(sentence: str, flag: str = "", instead: str = "") -> Diagnostic:
+def note(message: str, flag: str = "", instead: str = "") -> Diagnostic:
     """Makes a note."""
-    return Diagnostic(sentence, flag, Severity.NOTE, instead)
+    return Diagnostic(message, flag, Severity.NOTE, instead)
 
 
-def said(wrong: Diagnostic | FlagError) -> str:
+def format_diagnostic(problem: Diagnostic | FlagError) -> str:
     """Joins the problem and its remedy into one sentence."""
-    text = wrong.sentence.rstrip(".")
-    if isinstance(wrong, FlagError) and wrong.file is not None:
-        text = f"{wrong.file}: {text}"
-    text = f"{text}; {wrong.instead.rstrip('.')}" if wrong.instead else text
+    text = problem.message.rstrip(".")
+    if isinstance(problem, FlagError) and problem.file is not None:
+        text = f"{problem.file}: {text}"
+    text = f"{text}; {problem.instead.rstrip('.')}" if problem.instead else text
     return text if text.endswith("?") else f"{text}."
 
 
-def as_diagnostic(refused: FlagError) -> Diagnostic:
+def as_diagnostic(flag_error: FlagError) -> Diagnostic:
     """Turns an error of the line into a diagnostic."""
-    return Diagnostic(refused.sentence, refused.flag, Severity.ERROR, refused.instead)
+    return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.instead)

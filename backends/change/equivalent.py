@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from backends.api import Cluster, Engine
-from backends.change.container import again
-from backends.change.network.again import network_again
+from backends.change.container import reconstruct
+from backends.change.network.reconstruct import recreate_request
 from backends.change.request import Request
 from backends.change.service import edit
-from backends.change.service.changes import words
+from backends.change.service.changes import path_label
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import query, segment
-from backends.change.volume.verbs import volume_again
+from backends.change.volume.verbs import recreate_volume_request
 from backends.errors import ApiError, NotFound
 from backends.model import Key, Kind
 
@@ -21,7 +21,7 @@ _LAST_API_WITH_MAC = (1, 51)
 
 
 @dataclass(frozen=True, slots=True)
-class Equivalent:
+class EquivalentRequest:
     """A request that recreates an object."""
 
     request: Request
@@ -29,21 +29,21 @@ class Equivalent:
     """Settings of the object that the request does not express."""
 
 
-async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> Equivalent:
+async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> EquivalentRequest:
     """Reads a service or container from its engine; with ``addresses`` a container keeps its fixed ones. Of networks
     and volumes the snapshot knows enough. Raises ``BackendError``."""
     if key.kind in (Kind.NETWORK, Kind.VOLUME):
         network, volume = cluster.snapshot.networks.get(key.id), cluster.snapshot.volumes.get(key.id)
         if network is not None:
-            return Equivalent(network_again(network), ())
+            return EquivalentRequest(recreate_request(network), ())
         if volume is not None:
-            return Equivalent(volume_again(volume), ())
+            return EquivalentRequest(recreate_volume_request(volume), ())
         raise NotFound(f"The {key.kind} is gone.", status=404)
     if key.kind is Kind.SERVICE:
         service = await cluster.engine.call("GET", f"/services/{segment(key.id)}{query(insertDefaults='false')}")
         spec, networks = as_object(nested(service, "Spec")), edit.network_names(cluster.snapshot)
-        omitted = sorted({words(path, networks) for path in edit.unexpressed(spec, networks)})
-        return Equivalent(edit.as_create(spec, networks), tuple(omitted))
+        omitted = sorted({path_label(path, networks) for path in edit.unreproduced_fields(spec, networks)})
+        return EquivalentRequest(edit.as_create(spec, networks), tuple(omitted))
     inspected = as_object(await cluster.inspect(key))
     ingress = {network.name for network in cluster.snapshot.networks.values() if network.ingress}
     # On a swarm network the engine records an assigned address as if it had been asked for.
@@ -59,8 +59,8 @@ async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True)
             unknown = ("MAC address (if it was set)",)
     image = await _image_config(engine, str(inspected.get("Image", "")))
     info = as_object(await engine.call("GET", "/info"))
-    request = again.as_run(inspected, image, ingress, local, info=info, mac_address=addresses)
-    return Equivalent(request, (*again.unexpressed(inspected, request, ingress), *unknown))
+    request = reconstruct.as_run(inspected, image, ingress, local, info=info, mac_address=addresses)
+    return EquivalentRequest(request, (*reconstruct.unreproduced_fields(inspected, request, ingress), *unknown))
 
 
 async def _image_config(engine: Engine, image_id: str) -> Spec:

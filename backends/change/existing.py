@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from backends.change.spec import Spec, as_object, nested
 from backends.model import STACK_LABEL
 from backends.redaction import redacted_value
-from backends.state.wording import differing
+from backends.state.wording import truncate_at_difference
 
 #: The overlay driver adds this option to each of its networks.
 _VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list"
@@ -67,7 +67,7 @@ def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> It
             yield f"the extra {noun} {key}"
         elif existing[key] != wanted[key]:
             old, new = (redacted_value(key, str(entries[key])) for entries in (existing, wanted))
-            old, new = differing(old, new, _VALUE_WIDTH)
+            old, new = truncate_at_difference(old, new, _VALUE_WIDTH)
             yield f'{noun} {key} "{old}" instead of "{new}"' if old != new else f"another secret in {noun} {key}"
 
 

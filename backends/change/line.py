@@ -8,16 +8,16 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from backends import quoting
+from backends.change.cli.environment import CommandEnvironment, newer
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.pflags import Parsed, read_flags
 from backends.change.cli.secrets import without_secret
-from backends.change.cli.surroundings import Surroundings, newer
-from backends.change.cli.words import Word, first_command, given_words, line_words
+from backends.change.cli.words import Word, first_command, line_words, words_from_argv
 from backends.change.request import Request, Several
 from backends.change.verb import SHORT
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verb_of, verbs_of
-from backends.redaction import redacted_words
+from backends.redaction import redacted_arguments
 
 #: Options of ``sudo`` that take a value.
 _SUDO_VALUED = frozenset({"-u", "--user", "-g", "--group", "-h", "-p", "-C", "-r", "-t"})
@@ -26,20 +26,20 @@ _BUT = "but the Docker daemon API version is"
 _SSH = "ssh://"
 
 
-def parse_line(text: str, around: Surroundings | None = None) -> Request | tuple[FlagError, ...]:
+def parse_line(text: str, env: CommandEnvironment | None = None) -> Request | tuple[FlagError, ...]:
     """The request that a typed or pasted line means, or what is wrong with it. Nothing is asked or read."""
     words = line_words(text)
     if isinstance(words, FlagError):
         return (words,)
-    return _parse(words, around)
+    return _parse(words, env)
 
 
-def parse_words(words: Sequence[str], around: Surroundings | None = None) -> Request | tuple[FlagError, ...]:
+def parse_words(words: Sequence[str], env: CommandEnvironment | None = None) -> Request | tuple[FlagError, ...]:
     """The same for words that a shell has taken apart; places are those in ``quoting.join(words)``. One word
     may be a whole line that was put in quotes."""
     if len(words) == 1 and " " in words[0].strip():
-        return parse_line(words[0], around)
-    return _parse(given_words(words), around)
+        return parse_line(words[0], env)
+    return _parse(words_from_argv(words), env)
 
 
 def is_change(text: str) -> bool:
@@ -66,7 +66,7 @@ def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]
     """The words of a request's docker command."""
     verb = verb_of(request)
     where = ("-H", f"{_SSH}{request.node}") if request.node else ()
-    words = ["docker", *where, *verb.typed.split()]
+    words = ["docker", *where, *verb.short_name.split()]
     entrypoint = request.options.text("entrypoint")
     for name, values in request.options.items:
         flag = verb.table[name]
@@ -76,22 +76,22 @@ def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]
             else:
                 words += [f"--{name}", value if secrets else without_secret(value, flag, entrypoint)]
     arguments = request.arguments
-    behind = arguments[:1] if not verb.interspersed else arguments
-    if any(len(argument) > 1 and argument.startswith("-") for argument in behind):
+    flag_like = arguments[:1] if not verb.interspersed else arguments
+    if any(len(argument) > 1 and argument.startswith("-") for argument in flag_like):
         words.append("--")
     if not secrets:  # the image stands between an entrypoint and its arguments
         arguments = (
-            *redacted_words(arguments[:1]),
-            *redacted_words(arguments[1:], (*arguments[:1], *entrypoint.split())),
+            *redacted_arguments(arguments[:1]),
+            *redacted_arguments(arguments[1:], (*arguments[:1], *entrypoint.split())),
         )
     return (*words, *arguments)
 
 
-def _parse(words: tuple[Word, ...], around: Surroundings | None) -> Request | tuple[FlagError, ...]:
+def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request | tuple[FlagError, ...]:
     rest = docker_words(words)
     if isinstance(rest, FlagError):
         return (rest,)
-    rest = tuple(_in_full(rest))
+    rest = tuple(_expand_shorthand(rest))
     verb = _verb(rest)
     if isinstance(verb, FlagError):
         return (verb,)
@@ -101,13 +101,13 @@ def _parse(words: tuple[Word, ...], around: Surroundings | None) -> Request | tu
     arguments = tuple(word.text for word in parsed.arguments)
     error = verb.count_error(len(arguments))
     if error is not None:
-        extra = parsed.arguments[verb.most or 0 :] if arguments and verb.most is not None else []
+        extra = parsed.arguments[verb.max_args or 0 :] if arguments and verb.max_args is not None else []
         return (error.at(extra[0].start, extra[-1].end) if extra else error,)
-    errors = version_errors(verb, parsed, around)
+    errors = version_errors(verb, parsed, env)
     if errors:
         return errors
     try:
-        request: Request = verb.request.read(arguments, OptionSet.of(verb.table, parsed.given))
+        request: Request = verb.request.read(arguments, OptionSet.of(verb.table, parsed.values))
         node = _engine(words)[0]
         return replace(request, node=node) if node else request
     except BadCommand as refused:
@@ -115,22 +115,22 @@ def _parse(words: tuple[Word, ...], around: Surroundings | None) -> Request | tu
         return tuple(e.at(at.start, at.end) if at is not None else e for e in refused.errors)
 
 
-def version_errors(verb: AnyVerb, parsed: Parsed, around: Surroundings | None) -> tuple[FlagError, ...]:
+def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None) -> tuple[FlagError, ...]:
     """Errors for flags and commands that the engine's API version lacks, in the CLI's words."""
-    version = around.api_version if around is not None else ""
+    version = env.api_version if env is not None else ""
     if newer(verb.since, version):
-        sentence = (
+        message = (
             f"docker {verb.name} requires API version {verb.since}, but the Docker daemon API version is {version}"
         )
-        return (FlagError(sentence),)
-    found = []
-    for name in sorted(parsed.given):
+        return (FlagError(message),)
+    errors = []
+    for name in sorted(parsed.values):
         flag = verb.table[name]
         if newer(flag.since, version):
-            place = parsed.places[name][-1]
-            sentence = f'"--{name}" requires API version {flag.since}, {_BUT} {version}'
-            found.append(FlagError(sentence, name, place.start, place.end, "leave it out, or use a newer engine"))
-    return tuple(found)
+            position = parsed.value_words[name][-1]
+            message = f'"--{name}" requires API version {flag.since}, {_BUT} {version}'
+            errors.append(FlagError(message, name, position.start, position.end, "leave it out, or use a newer engine"))
+    return tuple(errors)
 
 
 def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
@@ -154,7 +154,7 @@ def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
             "choose the engine with :ctx, and leave it out",
         )
     if rest and rest[0].text.rpartition("/")[2] == "docker":
-        rest = _in_full(rest[1 + _engine(words)[1] :])
+        rest = _expand_shorthand(rest[1 + _engine(words)[1] :])
         if rest and rest[0].text.startswith("-"):
             return FlagError(
                 f"The engine is chosen with :ctx, not with {rest[0].text.partition('=')[0]}.",
@@ -166,7 +166,7 @@ def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
     return tuple(rest)
 
 
-def _in_full(words: Sequence[Word]) -> list[Word]:
+def _expand_shorthand(words: Sequence[Word]) -> list[Word]:
     """``stop web`` as ``container stop web``."""
     first = SHORT.get(words[0].text, ()) if words else ()
     return [*(replace(words[0], text=text) for text in first), *words[1:]] if first else list(words)
@@ -194,9 +194,9 @@ def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
         return verb
     if noun.text not in NOUNS:
         near = get_close_matches(noun.text, NOUNS, n=1)
-        sentence = f"docker: unknown command: docker {noun.text}"
+        message = f"docker: unknown command: docker {noun.text}"
         return FlagError(
-            sentence,
+            message,
             "",
             noun.start,
             noun.end,

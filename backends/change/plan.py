@@ -8,12 +8,13 @@ from enum import IntEnum
 
 from backends.api import Json
 from backends.change.cli.check_values import check_values
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.secrets import lacks_secret
-from backends.change.cli.surroundings import Surroundings
-from backends.change.diagnostic import Diagnostic, Severity, said
+from backends.change.diagnostic import Diagnostic, Severity, format_diagnostic
 from backends.change.line import redacted_line, render
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
 from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
@@ -22,13 +23,12 @@ from backends.change.predict.writes import predicted
 from backends.change.request import Request
 from backends.change.spec import Spec
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
-from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
 
 
-class Verdict(IntEnum):
+class ConfirmationLevel(IntEnum):
     """Degrees of confirmation."""
 
     DO = 0
@@ -42,7 +42,7 @@ class Verdict(IntEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan(Story):
+class Plan(PlanSummary):
     """A change as it is shown: the story of its verb, and all that is sent."""
 
     request: Request
@@ -59,27 +59,29 @@ class Plan(Story):
     @property
     def lines(self) -> tuple[str, ...]:
         """All sentences, values that change included."""
-        of_services = (f"{one.name} {value.sentence}" for one in self.services for value in one.values)
-        return (*self.main, *(value.sentence for value in self.values), *of_services)
+        of_services = (f"{one.name} {value.message}" for one in self.services for value in one.values)
+        return (*self.main, *(value.message for value in self.values), *of_services)
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """All sentences as one text."""
         return " ".join(self.lines) or f"{self.title}."
 
     @property
-    def warned(self) -> tuple[str, ...]:
+    def all_warnings(self) -> tuple[str, ...]:
         """All warnings, each once: of the plan, its checks and the CLI."""
-        found = [finding for finding in self.findings if finding.severity is Severity.WARNING]
-        return tuple(dict.fromkeys((*self.know, *(said(finding) for finding in found), *self.warnings)))
+        findings = [finding for finding in self.findings if finding.severity is Severity.WARNING]
+        return tuple(
+            dict.fromkeys((*self.cautions, *(format_diagnostic(finding) for finding in findings), *self.warnings))
+        )
 
     @property
-    def shown(self) -> str:
+    def redacted_command(self) -> str:
         """The docker command that it equals, secrets left out."""
         return redacted_line(self.request)
 
     @property
-    def typed(self) -> str:
+    def confirmation_text(self) -> str:
         """Text to type where the change is fatal, or the context is production: the name, or the verb where there
         are several or none."""
         names = self.request.subjects
@@ -106,11 +108,15 @@ class Plan(Story):
         return danger_of(self.effects)
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> ConfirmationLevel:
         """Degree of confirmation that it needs."""
         if self.refusal is not None or self.errors:
-            return Verdict.REFUSE
-        return {Danger.NONE: Verdict.DO, Danger.STOPS: Verdict.ASK, Danger.LOSES: Verdict.CONFIRM}[self.danger]
+            return ConfirmationLevel.REFUSE
+        return {
+            Danger.NONE: ConfirmationLevel.DO,
+            Danger.STOPS: ConfirmationLevel.ASK,
+            Danger.LOSES: ConfirmationLevel.CONFIRM,
+        }[self.danger]
 
     @property
     def steps(self) -> tuple[ApiCall, ...]:
@@ -128,77 +134,77 @@ async def plan(
     snapshot: Snapshot,
     lookup: Lookup,
     *,
-    around: Surroundings | None = None,
+    env: CommandEnvironment | None = None,
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
 ) -> Plan | tuple[FlagError, ...]:
     """The plan of a request, look-ups made; changes nothing. Errors are what the CLI would refuse before sending.
     Raises ``backends.errors`` where the engine cannot be asked."""
-    around, complete = around or Surroundings(), verb_of(request).complete
+    env, complete = env or CommandEnvironment(), verb_of(request).complete
     if complete is not None:
         try:
-            request, snapshot = await complete(request, snapshot, lookup, around)
+            request, snapshot = await complete(request, snapshot, lookup, env)
         except BadCommand as refused:
             return refused.errors
-    compiled = await compile_request(request, lookup, around)
+    compiled = await compile_request(request, lookup, env)
     if not isinstance(compiled, Compiled):
         return compiled
-    instead = verb_of(request).steps
-    if instead is not None:
-        compiled = replace(compiled, steps=instead(request, snapshot))
-    return await plan_of(compiled, Inspector(snapshot, lookup, engine_of, other_tasks), around)
+    custom_steps = verb_of(request).steps
+    if custom_steps is not None:
+        compiled = replace(compiled, steps=custom_steps(request, snapshot))
+    return await plan_of(compiled, Inspector(snapshot, lookup, engine_of, other_tasks), env)
 
 
-async def plan_of(compiled: Compiled, inspector: Inspector, around: Surroundings | None = None) -> Plan:
+async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None) -> Plan:
     """Predicts the effects of compiled writes and describes them. Raises ``BackendError``."""
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
-    return preview(compiled.request, inspector.snapshot, compiled, around=around)
+    return preview(compiled.request, inspector.snapshot, compiled, env=env)
 
 
 def preview(
-    request: Request, snapshot: Snapshot, compiled: Compiled | None = None, *, around: Surroundings | None = None
+    request: Request, snapshot: Snapshot, compiled: Compiled | None = None, *, env: CommandEnvironment | None = None
 ) -> Plan:
     """Plans from the snapshot alone, and from ``compiled`` where the engine was asked."""
-    around, verb = around or Surroundings(environ={}), verb_of(request)
+    env, verb = env or CommandEnvironment(environ={}), verb_of(request)
     pairs: list[tuple[Spec | None, Spec | None]] = [
         (t.before, t.after)
         for t in (compiled.targets if compiled is not None else ())
         if t.kind == "service" and isinstance(t.before, dict) and isinstance(t.after, dict)
     ]
-    found = [
+    findings = [
         finding
         for before, after in pairs or [(None, None)]
-        for finding in check(request, snapshot, before=before, after=after, around=around)
+        for finding in check(request, snapshot, before=before, after=after, env=env)
     ]
-    story = verb.plan(request, snapshot, compiled)
+    description = verb.plan(request, snapshot, compiled)
     undo = verb.undo(request, compiled, snapshot) if compiled is not None and compiled.writes else Undo()
-    if undo.request is not None and story.quorum is not None and not story.quorum.after.held:
+    if undo.request is not None and description.quorum is not None and not description.quorum.after.has_quorum:
         undo = Undo(note="none: without quorum nothing can be changed")
     effects = compiled.effects if compiled is not None else ()
-    undo = _limited(undo, effects)
+    undo = _limit_undo(undo, effects)
     if undo.request is not None and request.node:
         undo = replace(undo, request=replace(undo.request, node=request.node))
-    back = redacted_line(undo.request) if undo.request is not None else ""
-    facts = list(story.facts)
+    undo_command = redacted_line(undo.request) if undo.request is not None else ""
+    facts = list(description.facts)
     if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
         # So it is sent: see ``run/send.py``.
         facts.append(("together", "if one is refused, the others are still done"))
-    if back or undo.note:
-        facts.append(("undo", "; ".join(filter(None, (back, undo.note)))))
-    know = (*summary.warnings(effects, moves=story.drain is None), *story.know)
-    told = replace(story, facts=tuple(facts), know=know)
+    if undo_command or undo.note:
+        facts.append(("undo", "; ".join(filter(None, (undo_command, undo.note)))))
+    cautions = (*summary.warnings(effects, moves=description.drain is None), *description.cautions)
+    full_description = replace(description, facts=tuple(facts), cautions=cautions)
     return Plan(
-        *(getattr(told, part.name) for part in fields(told)),
+        *(getattr(full_description, part.name) for part in fields(full_description)),
         request=request,
         command=render(request),
-        findings=tuple(dict.fromkeys(found)),
+        findings=tuple(dict.fromkeys(findings)),
         warnings=compiled.warnings if compiled is not None else (),
         compiled=compiled,
         undo=undo,
     )
 
 
-def _limited(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
+def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
     """An undo that promises nothing back which the prediction says is gone."""
     if effects and all(effect.missing for effect in effects):
         return Undo()
@@ -218,7 +224,7 @@ def _limited(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
 
 
 async def compile_request(
-    request: Request, lookup: Lookup, around: Surroundings | None = None
+    request: Request, lookup: Lookup, env: CommandEnvironment | None = None
 ) -> Compiled | tuple[FlagError, ...]:
     """Compiles a request into the API calls that the docker CLI makes of the same line. Only look-ups are made.
 
@@ -226,7 +232,7 @@ async def compile_request(
     """
     recorder = Recorder(lookup)
     try:
-        await verb_of(request).compile(request, recorder, around or Surroundings())
+        await verb_of(request).compile(request, recorder, env or CommandEnvironment())
     except BadCommand as refused:
         return refused.errors
     return recorder.compiled(request)
@@ -238,28 +244,28 @@ def check(
     *,
     before: Spec | None = None,
     after: Spec | None = None,
-    around: Surroundings | None = None,
-    routes: Sequence[Route] = (),
+    env: CommandEnvironment | None = None,
+    routes: Sequence[SubnetRoute] = (),
 ) -> tuple[Diagnostic, ...]:
     """Findings, the worst first.
 
     ``before`` and ``after`` are a service's specs where it is an update; what was wrong before is left out.
     ``routes`` are those of all nodes that could be asked. Without ``around`` nothing outside is read.
     """
-    around = around or Surroundings(environ={})
-    context = CheckContext(around, routes, before, after)
-    found = [*_general(request, around), *verb_of(request).check(request, snapshot, context)]
-    unique = {(finding.flag, finding.sentence): finding for finding in found}
+    env = env or CommandEnvironment(environ={})
+    context = CheckContext(env, routes, before, after)
+    findings = [*_general(request, env), *verb_of(request).check(request, snapshot, context)]
+    unique = {(finding.flag, finding.message): finding for finding in findings}
     return tuple(sorted(unique.values(), key=lambda finding: -finding.severity))
 
 
-def _general(request: Request, around: Surroundings) -> Iterator[Diagnostic]:
+def _general(request: Request, env: CommandEnvironment) -> Iterator[Diagnostic]:
     table = verb_of(request).table
-    yield from _left_out(request)
-    yield from check_values(request.options, table, around.api_version)
+    yield from _redacted_secrets(request)
+    yield from check_values(request.options, table, env.api_version)
 
 
-def _left_out(request: Request) -> Iterator[Diagnostic]:
+def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
     """Secrets that the journal or a draft did not keep."""
     table = verb_of(request).table
     values = [(name, value, table[name]) for name, texts in request.options.items for value in texts]

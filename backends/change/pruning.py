@@ -14,10 +14,10 @@ from typing import Any, ClassVar, TypeVar
 
 from backends import docker_config, folders
 from backends.change.cli import value_types as types
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Flag, FlagTable, Section
 from backends.change.cli.numbers import parse_duration
-from backends.change.cli.surroundings import Surroundings
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.request import Request
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
@@ -51,21 +51,21 @@ class Prune(Request):
     @property
     def filters(self) -> Filters:
         """The values of ``--filter``."""
-        given: dict[str, list[str]] = {}
+        by_name: dict[str, list[str]] = {}
         for name, value in dict.fromkeys(map(types.FILTER.parse, filter(None, self.options.values("filter")))):
-            given.setdefault(name, []).append(value)
-        return given
+            by_name.setdefault(name, []).append(value)
+        return by_name
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
         """Reads the filters. Raises ``BadCommand`` for what the engine refuses."""
-        given = self.filters
-        for name in given:
+        by_name = self.filters
+        for name in by_name:
             if name not in self.accepted:
                 raise refuse(f"invalid filter '{name}'", "filter", f"it takes {listing(self.accepted, 10)}")
-        if len(given.get("until", ())) > 1:
+        if len(by_name.get("until", ())) > 1:
             raise refuse("more than one until filter specified", "filter", "give one of them")
-        until = parse_until(given["until"][0], snapshot) if "until" in given else None
-        return PruneFilter(given.get("label", ()), given.get("label!", ()), until)
+        until = parse_until(by_name["until"][0], snapshot) if "until" in by_name else None
+        return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
         """The label keys without which an object stays under ``label!=LABEL``."""
@@ -86,15 +86,15 @@ class PruneFilter:
     until: float | None = None
     """It was created up to then, by the engine's clock."""
 
-    def matches(self, thing: Container | Image | Network | Volume) -> bool:
+    def matches(self, obj: Container | Image | Network | Volume) -> bool:
         """True where the filters let an object go."""
         if self.until is not None:
             # Containers and images are listed with whole seconds, cut off.
-            slack = 1 if isinstance(thing, Container | Image) else 0
-            if thing.created is None or thing.created + slack > self.until:
+            slack = 1 if isinstance(obj, Container | Image) else 0
+            if obj.created is None or obj.created + slack > self.until:
                 return False
-        wanted = all(_has_label(thing.labels, label) for label in self.labels)
-        return wanted and not any(_has_label(thing.labels, label) for label in self.without)
+        has_labels = all(_has_label(obj.labels, label) for label in self.labels)
+        return has_labels and not any(_has_label(obj.labels, label) for label in self.without)
 
 
 def _has_label(labels: Mapping[str, str], label: str) -> bool:
@@ -114,11 +114,11 @@ def parse_until(text: str, snapshot: Snapshot) -> float:
             if zone:
                 return datetime.fromisoformat(local.isoformat() + zone).timestamp()
             return local.replace(tzinfo=timezone(timedelta(seconds=engine.utc_offset if engine else 0))).timestamp()
-        ahead = engine.clock.counted if engine is not None and engine.clock is not None else 0.0
-        return math.floor(snapshot.taken + ahead - parse_duration(text) / 1e9)
+        clock_offset = engine.clock.significant if engine is not None and engine.clock is not None else 0.0
+        return math.floor(snapshot.taken + clock_offset - parse_duration(text) / 1e9)
     except ValueError:
-        sentence = f'failed to parse value as time or duration: "{text}"'
-        raise refuse(sentence, "filter", "such as until=168h (there are no days) or until=2025-01-31T12:00") from None
+        message = f'failed to parse value as time or duration: "{text}"'
+        raise refuse(message, "filter", "such as until=168h (there are no days) or until=2025-01-31T12:00") from None
 
 
 def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
@@ -134,7 +134,7 @@ def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> 
     try:
         request.validate(snapshot)
     except BadCommand as refused:
-        yield from (error(problem.sentence, problem.flag, problem.instead) for problem in refused.errors)
+        yield from (error(problem.message, problem.flag, problem.instead) for problem in refused.errors)
         return
     for label in request.filters.get("label!", ()):
         yield from _keeps_nothing(request, label, snapshot)
@@ -163,8 +163,8 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
     config = docker_config.load(environ, Path(folders.home()))
     for text in config.prune_filters:
         name, equals, value = text.partition("=")
-        given = request.filters
-        if not equals or value in (*given.get(name, ()), *given.get(_OPPOSITE.get(name, name), ())):
+        current = request.filters
+        if not equals or value in (*current.get(name, ()), *current.get(_OPPOSITE.get(name, name), ())):
             continue
         # Unlike a flag, the file is taken literally: no case is folded and no space is cut.
         if name not in request.accepted or value != value.strip():
@@ -179,37 +179,37 @@ def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
-async def complete(request: P, snapshot: Snapshot, lookup: Lookup, around: Surroundings) -> tuple[P, Snapshot]:
+async def complete(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
     """``Verb.complete`` of a prune. The engine never sees its filters, so they are refused here."""
-    request = with_default_filters(request, around.environ)
+    request = with_default_filters(request, env.environ)
     request.validate(snapshot)
     return request, snapshot
 
 
 def prune_query(request: Prune, **more: str) -> str:
     """The filters as the CLI sends them, with ``more`` of its own."""
-    wanted = {name: list(values) for name, values in request.filters.items()}
+    by_name = {name: list(values) for name, values in request.filters.items()}
     for name, value in more.items():
-        wanted.setdefault(name, []).append(value)
-    return query(filters=filters(**wanted)) if wanted else ""
+        by_name.setdefault(name, []).append(value)
+    return query(filters=filters(**by_name)) if by_name else ""
 
 
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
-) -> Callable[[Prune, Recorder, Surroundings], Awaitable[None]]:
+) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
     """Makes the function that notes a prune as the CLI sends it. The steps of ``each`` are sent instead."""
 
-    async def compile(request: Prune, recorder: Recorder, around: Surroundings) -> None:
+    async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:
         recorder.write("POST", f"/{collection}/prune{prune_query(request, **more(request))}")
 
     return compile
 
 
-def each(
+def delete_each(
     collection: str, names: Callable[[Any, Snapshot], Iterable[str]]
 ) -> Callable[[Any, Snapshot], tuple[ApiCall, ...]]:
     """Makes the steps that remove each object of the plan by itself. The engine's own prune takes what falls out of use
     meanwhile, images that a rollback needs, and networks that stopped containers need."""
     return lambda request, snapshot: tuple(
-        ApiCall("DELETE", f"/{collection}/{image_segments(name)}", may_lack=True) for name in names(request, snapshot)
+        ApiCall("DELETE", f"/{collection}/{image_segments(name)}", missing_ok=True) for name in names(request, snapshot)
     )

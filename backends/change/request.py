@@ -14,7 +14,7 @@ class Request:
     """A command with its arguments and flags. Equal requests send the same."""
 
     flags: ClassVar[FlagTable] = FlagTable(())
-    places: ClassVar[tuple[str, ...]] = ()
+    argument_fields: ClassVar[tuple[str, ...]] = ()
     """Fields with the arguments, in their order."""
     subject: ClassVar[str] = ""
     """Field with the name of the object that it changes."""
@@ -25,13 +25,13 @@ class Request:
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
         """Makes the request of a line's arguments. Raises ``BadCommand`` for those that cannot be."""
-        given: dict[str, Any] = dict(zip(cls.places, arguments, strict=False))
-        return cls(**given, options=options)
+        values: dict[str, Any] = dict(zip(cls.argument_fields, arguments, strict=False))
+        return cls(**values, options=options)
 
     @property
     def arguments(self) -> tuple[str, ...]:
         """The words behind the flags."""
-        return tuple(getattr(self, place) for place in self.places)
+        return tuple(getattr(self, place) for place in self.argument_fields)
 
     @property
     def subjects(self) -> tuple[str, ...]:
@@ -43,7 +43,7 @@ class Request:
 class OneNamed(Request):
     """A command with one name."""
 
-    places: ClassVar[tuple[str, ...]] = ("name",)
+    argument_fields: ClassVar[tuple[str, ...]] = ("name",)
     subject = "name"
     name: str
 

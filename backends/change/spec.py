@@ -11,10 +11,10 @@ Spec = dict[str, Any]
 
 def sub(spec: Spec, key: str) -> Spec:
     """The object at ``key``, made where there is none."""
-    found = spec.get(key)
-    if not isinstance(found, dict):
-        found = spec[key] = {}
-    return found
+    child = spec.get(key)
+    if not isinstance(child, dict):
+        child = spec[key] = {}
+    return child
 
 
 def nested(spec: Any, *keys: str) -> Any:

@@ -11,12 +11,12 @@ from typing import Any, Protocol
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
 from backends.api import Json
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.surroundings import Surroundings
 from backends.change.predict.effects import PredictedEffect
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, as_object, nested
-from backends.errors import ApiError, BadAnswer
+from backends.errors import ApiError, BadResponse
 from backends.redaction import redacted_body
 
 
@@ -63,11 +63,11 @@ class ApiCall:
     body: Json = None
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Registry credentials; never shown."""
-    may_lack: bool = False
+    missing_ok: bool = False
     """A missing object counts as removed: with ``--force``, and in a clean-up."""
-    makes: str = ""
+    id_placeholder: str = ""
     """Stands for the ID of what it creates in the paths and bodies of later steps."""
-    limit: float | None = None
+    timeout: float | None = None
     """Seconds that the engine may take for it, where that is more than usual."""
     id_file: str = ""
     """A new file on this machine that gets the ID of what it creates (``--cidfile``)."""
@@ -121,20 +121,20 @@ class SpecChange:
     before: Json
     """Its spec."""
     after: Json
-    by_hand: frozenset[tuple[str, ...]] = frozenset()
+    manual_changes: frozenset[tuple[str, ...]] = frozenset()
     """Values of ``before`` that are not as the last deploy of the stack left them."""
     previous: Json = field(default=None, compare=False, repr=False)
     """The spec before ``before``, which a rollback restores whatever is sent."""
 
     @property
-    def place(self) -> str:
+    def base_path(self) -> str:
         """Path of the object."""
         return "/swarm" if self.kind == "swarm" else f"/{self.kind}s/{segment(self.id)}"
 
     @property
     def path(self) -> str:
         """Path that reads it."""
-        return f"{self.place}{query(insertDefaults='false') if self.kind == 'service' else ''}"
+        return f"{self.base_path}{query(insertDefaults='false') if self.kind == 'service' else ''}"
 
     def result_of(self, write: ApiCall) -> Json:
         """The spec that the engine stores for a write."""
@@ -159,7 +159,7 @@ class Compiled:
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
         """The object whose spec a write replaces."""
-        return next((target for target in self.targets if write.path.startswith(f"{target.place}/update")), None)
+        return next((target for target in self.targets if write.path.startswith(f"{target.base_path}/update")), None)
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
@@ -176,18 +176,20 @@ class Compiled:
         """The prediction: the effects of all writes."""
         return tuple(effect for step in self.steps for effect in step.effects)
 
-    def with_ids(self, made: Mapping[str, str]) -> Compiled:
+    def with_ids(self, created_ids: Mapping[str, str]) -> Compiled:
         """The same with the IDs of objects made meanwhile in place of ``awaited_id``."""
 
-        def known(value: Json) -> Json:
+        def substitute(value: Json) -> Json:
             if isinstance(value, dict):
-                return {key: known(one) for key, one in value.items()}
+                return {key: substitute(one) for key, one in value.items()}
             if isinstance(value, list):
-                return [known(one) for one in value]
-            return made.get(value, value) if isinstance(value, str) else value
+                return [substitute(one) for one in value]
+            return created_ids.get(value, value) if isinstance(value, str) else value
 
-        steps = tuple(replace(step, body=known(step.body)) for step in self.steps)
-        return replace(self, steps=steps, targets=tuple(replace(one, after=known(one.after)) for one in self.targets))
+        steps = tuple(replace(step, body=substitute(step.body)) for step in self.steps)
+        return replace(
+            self, steps=steps, targets=tuple(replace(one, after=substitute(one.after)) for one in self.targets)
+        )
 
 
 class Recorder:
@@ -215,27 +217,27 @@ class Recorder:
         self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> dict[str, Any]:
         """Looks up an object. Raises ``backends.errors``."""
-        found = await self.ask(path, headers, timeout)
-        if not isinstance(found, dict):
-            raise _unlike(path, found)
-        return found
+        response = await self.fetch(path, headers, timeout)
+        if not isinstance(response, dict):
+            raise _unexpected_response(path, response)
+        return response
 
     async def list(self, path: str) -> list[Any]:
         """Looks up a list. Raises ``backends.errors``."""
-        found = await self.ask(path)
-        if not isinstance(found, list | None):
-            raise _unlike(path, found)
-        return found or []
+        response = await self.fetch(path)
+        if not isinstance(response, list | None):
+            raise _unexpected_response(path, response)
+        return response or []
 
-    async def ask(self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None) -> Any:
+    async def fetch(self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None) -> Any:
         """Looks up anything. Raises ``backends.errors``."""
         self.steps.append(ApiCall("GET", path, None, dict(headers or {})))
-        found = await self._lookup.call("GET", path, headers=headers or None, timeout=timeout)
-        if isinstance(found, str):
+        response = await self._lookup.call("GET", path, headers=headers or None, timeout=timeout)
+        if isinstance(response, str):
             # The docker CLI reads JSON whatever the content type says.
             with contextlib.suppress(ValueError):
-                return json.loads(found)
-        return found
+                return json.loads(response)
+        return response
 
     def write(
         self,
@@ -244,13 +246,15 @@ class Recorder:
         body: Spec | None = None,
         headers: Mapping[str, str] | None = None,
         *,
-        may_lack: bool = False,
-        makes: str = "",
-        limit: float | None = None,
+        missing_ok: bool = False,
+        id_placeholder: str = "",
+        timeout: float | None = None,
         id_file: str = "",
     ) -> None:
         """Notes a write; it is sent when all is known."""
-        self.steps.append(ApiCall(method, path, body, dict(headers or {}), may_lack, makes, limit, id_file))
+        self.steps.append(
+            ApiCall(method, path, body, dict(headers or {}), missing_ok, id_placeholder, timeout, id_file)
+        )
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
         """Notes the values that the last write replaces, for the plan and the way back."""
@@ -263,20 +267,22 @@ class Recorder:
     def update(
         self,
         kind: str,
-        found: Spec,
+        inspected: Spec,
         after: Spec,
         name: str,
         params: Mapping[str, str] | None = None,
         headers: Mapping[str, str] | None = None,
-        by_hand: frozenset[tuple[str, ...]] = frozenset(),
+        manual_changes: frozenset[tuple[str, ...]] = frozenset(),
     ) -> None:
         """Notes the write that replaces the spec of an object, as it was ``found``."""
-        id, version = str(found.get("ID", "")), int(nested(found, "Version", "Index") or 0)
-        target = SpecChange(kind, id, name, version, found.get("Spec") or {}, after, by_hand, found.get("PreviousSpec"))
-        self.write("POST", f"{target.place}/update{query(version=str(version), **(params or {}))}", after, headers)
+        id, version = str(inspected.get("ID", "")), int(nested(inspected, "Version", "Index") or 0)
+        target = SpecChange(
+            kind, id, name, version, inspected.get("Spec") or {}, after, manual_changes, inspected.get("PreviousSpec")
+        )
+        self.write("POST", f"{target.base_path}/update{query(version=str(version), **(params or {}))}", after, headers)
         self._targets.append(target)
 
-    async def objection(self, kind: str, id: str, after: Spec) -> str:
+    async def validate_update(self, kind: str, id: str, after: Spec) -> str:
         """The engine's words against an update, empty where it has none. Nothing has version 0: the engine checks such
         an update whole, and does not do it. Raises ``backends.errors`` where it does not answer."""
         path = f"/{kind}s/{segment(id)}/update{query(version='0')}"
@@ -287,9 +293,9 @@ class Recorder:
         return ""
 
 
-def _unlike(path: str, found: Any) -> BadAnswer:
+def _unexpected_response(path: str, response: Any) -> BadResponse:
     what = path.partition("?")[0]
-    return BadAnswer(f"The engine gave an unexpected answer to GET {what}.", original=str(found)[:400])
+    return BadResponse(f"The engine gave an unexpected answer to GET {what}.", original=str(response)[:400])
 
 
 def awaited_id(noun: str, name: str) -> str:
@@ -314,7 +320,7 @@ def inspect_path(collection: str, name: str) -> str:
     return f"/{collection}/{image_segments(name) if collection == 'images' else segment(name)}{tail}"
 
 
-def named(kind: str, name: str) -> str:
+def name_segment(kind: str, name: str) -> str:
     """The segment of an object's name or ID. Raises ``BadCommand`` for none at all, in the CLI's words."""
     if not name.strip():
         raise refuse(f"invalid {kind} name or ID: value is empty", kind.upper(), f"the name of a {kind}")
@@ -328,16 +334,16 @@ def query(**params: str) -> str:
 
 def filters(**values: Mapping[str, Any] | list[str]) -> str:
     """The value of ``filters`` as Go writes it: ``{"name":{"web":true}}``."""
-    found = {name: dict.fromkeys(sorted(wanted), True) for name, wanted in sorted(values.items())}
-    return json.dumps(found, separators=(",", ":"), ensure_ascii=False)
+    by_name = {name: dict.fromkeys(sorted(entries), True) for name, entries in sorted(values.items())}
+    return json.dumps(by_name, separators=(",", ":"), ensure_ascii=False)
 
 
-def removes(collection: str) -> Callable[[ManyNamed, Recorder, Surroundings], Awaitable[None]]:
+def removes(collection: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
     """Makes the function that notes one ``DELETE`` for each name."""
 
-    async def compile(request: ManyNamed, recorder: Recorder, around: Surroundings) -> None:
+    async def compile(request: ManyNamed, recorder: Recorder, env: CommandEnvironment) -> None:
         tail = "?force=1" if request.options.flag("force") else ""
         for name in request.names:
-            recorder.write("DELETE", f"/{collection}/{named(collection.removesuffix('s'), name)}{tail}")
+            recorder.write("DELETE", f"/{collection}/{name_segment(collection.removesuffix('s'), name)}{tail}")
 
     return compile

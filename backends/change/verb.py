@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Any, Generic, TypeVar
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import FlagTable, Source
-from backends.change.cli.surroundings import Surroundings
 from backends.change.diagnostic import Diagnostic
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import Request
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder, WriteResult
-from backends.change.story import Story, Undo
 from backends.model import Kind, Snapshot
 
 R = TypeVar("R", bound=Request)
@@ -37,8 +37,8 @@ SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
 class CheckContext:
     """Context of a check, beside the snapshot."""
 
-    around: Surroundings
-    routes: Sequence[Route] = ()
+    env: CommandEnvironment
+    routes: Sequence[SubnetRoute] = ()
     """Routes of all nodes that could be asked."""
     before: dict[str, Any] | None = None
     """The service's spec where it is updated."""
@@ -52,9 +52,9 @@ class Verb(Generic[R]):
     request: type[R]
     name: str
     """``service create``."""
-    compile: Callable[[R, Recorder, Surroundings], Awaitable[None]]
+    compile: Callable[[R, Recorder, CommandEnvironment], Awaitable[None]]
     """Looks up and notes exactly what the docker CLI would send. Raises ``BadCommand`` and ``backends.errors``."""
-    plan: Callable[[R, Snapshot, Compiled | None], Story]
+    plan: Callable[[R, Snapshot, Compiled | None], PlanSummary]
     """Tells its part of the plan. ``Compiled`` is missing in a preview."""
     arguments: str = ""
     """The CLI's usage: ``IMAGE [COMMAND] [ARG...]``."""
@@ -68,11 +68,11 @@ class Verb(Generic[R]):
     """Makes the request that takes it back, by the values that were read for it."""
     needs: frozenset[Kind] = frozenset()
     """Kinds that are listed anew for the plan, beside those of the arguments. Of a service, only its own tasks."""
-    complete: Callable[[R, Snapshot, Lookup, Surroundings], Awaitable[tuple[R, Snapshot]]] | None = None
+    complete: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
     """Adds what the plan needs beyond the line and the listings. Raises ``BadCommand`` and ``backends.errors``."""
     steps: Callable[[R, Snapshot], tuple[ApiCall, ...]] | None = None
     """Replaces what the CLI would send, where that does less than the plan says."""
-    goes_on: Callable[[R], bool] = lambda _: False
+    is_watched: Callable[[R], bool] = lambda _: False
     """True where the swarm works on it after the engine has taken it, so that it is watched."""
     after: Callable[[R, Snapshot], Snapshot] = lambda _, snapshot: snapshot
     """The snapshot as it will be once it is done, for changes that are planned together with it."""
@@ -80,11 +80,11 @@ class Verb(Generic[R]):
     """The outcome behind the object's name: ``removed``."""
     prints: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
     """Fetches what the CLI prints afterwards, by name: tokens, keys. Gets the engine's answers."""
-    remember: Callable[[R, Lookup, Surroundings], Awaitable[None]] | None = None
+    remember: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None
     """Keeps what the next plan has to know of it."""
     stays: Callable[[Sequence[Any], Lookup], Awaitable[str]] | None = None
     """Says what is left where only the first writes were done. Gets the engine's answers."""
-    look: Callable[[ApiCall, Lookup], Awaitable[WriteResult]] | None = None
+    probe: Callable[[ApiCall, Lookup], Awaitable[WriteResult]] | None = None
     """Looks whether a write was made whose answer was lost. Without it, what the write creates, replaces or removes is
     looked for."""
     is_local: Callable[[R, Snapshot], bool] = lambda *_: False
@@ -102,7 +102,7 @@ class Verb(Generic[R]):
     since: str = ""
     """API version that brings the command."""
 
-    def of_one_node(self, request: R, snapshot: Snapshot) -> bool:
+    def is_node_local(self, request: R, snapshot: Snapshot) -> bool:
         """Tells whether a request changes things that only one node has."""
         return self.alone or self.is_local(request, snapshot)
 
@@ -112,7 +112,7 @@ class Verb(Generic[R]):
         return tuple(self.name.split())
 
     @property
-    def typed(self) -> str:
+    def short_name(self) -> str:
         """Its words as people type them: ``stop`` instead of ``container stop``."""
         return next((short for short, words in SHORT.items() if words == self.words), self.name)
 
@@ -122,38 +122,38 @@ class Verb(Generic[R]):
         return self.request.flags
 
     @property
-    def least(self) -> int:
+    def min_args(self) -> int:
         """The fewest arguments."""
         return sum(not word.startswith("[") for word in self.arguments.split())
 
     @property
-    def most(self) -> int | None:
+    def max_args(self) -> int | None:
         """The most arguments; ``None`` is any number."""
         return None if "..." in self.arguments else len(self.arguments.split())
 
     @property
     def usage(self) -> str:
         """``docker service create [OPTIONS] IMAGE [COMMAND] [ARG...]``."""
-        return " ".join(filter(None, ("docker", self.typed, "[OPTIONS]" if self.table else "", self.arguments)))
+        return " ".join(filter(None, ("docker", self.short_name, "[OPTIONS]" if self.table else "", self.arguments)))
 
     def count_error(self, count: int) -> FlagError | None:
         """The CLI's words for too few or too many arguments."""
-        if self.least <= count and (self.most is None or count <= self.most):
+        if self.min_args <= count and (self.max_args is None or count <= self.max_args):
             return None
-        command = f"docker: 'docker {self.typed}'"
-        if self.most == 0:
+        command = f"docker: 'docker {self.short_name}'"
+        if self.max_args == 0:
             return FlagError(f"{command} accepts no arguments", instead=self.usage)
-        noun = "argument" if self.least == 1 else "arguments"
-        if self.most is None:
-            sentence = f"{command} requires at least {self.least} {noun}"
-        elif self.least == self.most:
-            sentence = f"{command} requires {self.least} {noun}"
-        elif self.least == 0:
-            sentence = f"{command} requires at most {self.most} {'argument' if self.most == 1 else 'arguments'}"
+        noun = "argument" if self.min_args == 1 else "arguments"
+        if self.max_args is None:
+            message = f"{command} requires at least {self.min_args} {noun}"
+        elif self.min_args == self.max_args:
+            message = f"{command} requires {self.min_args} {noun}"
+        elif self.min_args == 0:
+            message = f"{command} requires at most {self.max_args} {'argument' if self.max_args == 1 else 'arguments'}"
         else:
-            sentence = f"{command} requires at least {self.least} and at most {self.most} arguments"
-        missing = self.argument(count) if count < self.least else ""
-        return FlagError(sentence, missing, instead=self.usage)
+            message = f"{command} requires at least {self.min_args} and at most {self.max_args} arguments"
+        missing = self.argument(count) if count < self.min_args else ""
+        return FlagError(message, missing, instead=self.usage)
 
     def argument(self, index: int) -> str:
         """Name of an argument in capitals, as errors give it in ``FlagError.flag``: ``IMAGE``."""

@@ -38,8 +38,8 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
         return MappingProxyType({})
     declared: Sequence[AnyVerb] = import_module(f"backends.change.{NOUNS[noun]}.verbs").VERBS
     verbs = {verb.words[1]: verb for verb in declared if verb.words[0] == noun}
-    others = {"remove": "rm"} | ({"up": "deploy", "down": "rm"} if noun == "stack" else {})
-    return MappingProxyType(verbs | {other: verbs[word] for other, word in others.items() if word in verbs})
+    aliases = {"remove": "rm"} | ({"up": "deploy", "down": "rm"} if noun == "stack" else {})
+    return MappingProxyType(verbs | {other: verbs[word] for other, word in aliases.items() if word in verbs})
 
 
 def verb_named(*words: str) -> AnyVerb | None:

@@ -10,15 +10,15 @@ from ipaddress import ip_address, ip_interface, ip_network
 from typing import TypeVar
 
 from backends.api import Cluster
-from backends.faults.view import View, balancer_of
-from backends.inside import answers
+from backends.faults.view import NetworkState, balancer_of
+from backends.inside import responses
 from backends.joining.ports import GOSSIP_PORT, manager_port
 from backends.model import Network, Service
 from backends.state.relations import relations
 
-_Found = TypeVar("_Found")
+_Response = TypeVar("_Found")
 #: Seconds that packets and connections may take, and an answer at most.
-_FLIGHT, _LIMIT = 1.2, 5.0
+_PACKET_TIMEOUT, _REQUEST_TIMEOUT = 1.2, 5.0
 #: Bytes of a small packet, headers included.
 SMALL = 100
 #: By how much packets are smaller than full ones where it is looked for what passes.
@@ -26,152 +26,163 @@ _STEPS = (8, 20, 40, 50, 80, 100, 150, 250, 450)
 #: Way of encrypted packets, which have no port.
 ESP = "ESP"
 #: Node that packets leave, node that they are for, and port: ``7946 tcp``, or ``ESP``.
-Way = tuple[str, str, str]
+PortCheck = tuple[str, str, str]
 
 
 @dataclass(frozen=True, slots=True)
-class Tried:
+class Measurements:
     """What became of all that was sent; what could not be sent is missing."""
 
-    ways: Mapping[Way, str] = field(default_factory=dict)
+    port_checks: Mapping[PortCheck, str] = field(default_factory=dict)
     """``ok``, ``lost``, ``filtered`` where it reached the other node's card but not its programs, or words of the
     kernel."""
-    pings: Mapping[tuple[str, str, str], tuple[answers.Pinged, ...]] = field(default_factory=dict)
+    pings: Mapping[tuple[str, str, str], tuple[responses.PingResult, ...]] = field(default_factory=dict)
     """Packets through an overlay, by both nodes and its ID."""
-    names: Mapping[tuple[str, str], tuple[answers.Named, ...]] = field(default_factory=dict)
+    names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
     """Answers that a task's resolver gave, by the IDs of its node and of the task."""
 
 
-async def measure(cluster: Cluster, view: View, pairs: Collection[frozenset[str]] = ()) -> Tried:
+async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
     """Tries everything between the nodes of a view; with ``pairs`` what packets still pass there, too. Never raises
     ``BackendError``."""
-    ways, pings, names = await asyncio.gather(
-        ports_between(cluster, view, again=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
+    port_checks, pings, names = await asyncio.gather(
+        ports_between(cluster, view, retry=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
     )
-    return Tried(ways, pings, names)
+    return Measurements(port_checks, pings, names)
 
 
-async def _ask(cluster: Cluster, node: str, kind: type[_Found], do: str, **values: object) -> _Found | None:
+async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, **values: object) -> _Response | None:
     """Returns what a node answers; nothing where it does not in time."""
     try:
-        async with asyncio.timeout(_LIMIT):
-            return await cluster.inside.ask(node, kind, do, **values)
+        async with asyncio.timeout(_REQUEST_TIMEOUT):
+            return await cluster.inside.request(node, kind, do, **values)
     except TimeoutError:
         return None
 
 
-async def ports_between(cluster: Cluster, view: View, *, again: bool) -> dict[Way, str]:
+async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
     """Sends a marked packet each way while all listen, and connects to the ports that programs have."""
     ready = [one.id for one in view.snapshot.nodes.values() if one.state == "ready"]
     ends = {id: a for id in ready if (a := view.address(id)) and ":" not in a}
-    mine = [id for id in ends if id in view.nodes]
+    probed = [id for id in ends if id in view.nodes]
     ports = [(GOSSIP_PORT, f"{GOSSIP_PORT} udp"), (view.data_port, f"{view.data_port} udp")]
     if any(network.encrypted and network.driver == "overlay" for network in view.snapshot.networks.values()):
         ports.append((0, ESP))
-    word, others = f"dnet{secrets.token_hex(4)}", len(mine) - 1
-    begun = {id: asyncio.Event() for id in mine}
-    limit, marks = _FLIGHT * (2 if again else 1), others * len(ports)
+    marker, others = f"dnet{secrets.token_hex(4)}", len(probed) - 1
+    started = {id: asyncio.Event() for id in probed}
+    limit, marks = _PACKET_TIMEOUT * (2 if retry else 1), others * len(ports)
 
-    async def send(node: str) -> dict[Way, str]:
-        to = [(node, other, port, name) for port, name in ports for other in mine if other != node]
-        marks = [(ends[other], port, f"{word} {node} {name}") for _, other, port, name in to]
-        for _ in range(2 if again else 0):
-            await _ask(cluster, node, answers.Marked, "mark", to=marks)
-            await asyncio.sleep(_FLIGHT / 4)
-        sent = await _ask(cluster, node, answers.Marked, "mark", to=marks)
+    async def send(node: str) -> dict[PortCheck, str]:
+        to = [(node, other, port, name) for port, name in ports for other in probed if other != node]
+        marks = [(ends[other], port, f"{marker} {node} {name}") for _, other, port, name in to]
+        for _ in range(2 if retry else 0):
+            await _request(cluster, node, responses.MarkResults, "mark", to=marks)
+            await asyncio.sleep(_PACKET_TIMEOUT / 4)
+        sent = await _request(cluster, node, responses.MarkResults, "mark", to=marks)
         problems = sent.problems if sent is not None else ()
-        return {(node, other, name): said for (_, other, _, name), said in zip(to, problems, strict=False)}
+        return {(node, other, name): problem for (_, other, _, name), problem in zip(to, problems, strict=False)}
 
-    async def connect(node: str) -> dict[Way, str]:
+    async def connect(node: str) -> dict[PortCheck, str]:
         to = {(ends[other], port): other for other in ends if other != node for port in _tcp_ports(view, other)}
-        done = await _ask(cluster, node, answers.Connections, "connect", to=list(to), limit=_FLIGHT)
+        done = await _request(cluster, node, responses.ConnectResults, "connect", to=list(to), limit=_PACKET_TIMEOUT)
         results = {"open": "ok", "silent": "lost"}
         return {
             (node, to[one.host, one.port], f"{one.port} tcp"): results.get(one.result, one.result)
             for one in (done.connected if done is not None else ())
         }
 
-    hearing = {
-        node: asyncio.create_task(cluster.inside.hear(node, begun[node], port=0, limit=limit, marks=marks))
-        for node in mine
+    sniffers = {
+        node: asyncio.create_task(cluster.inside.sniff(node, started[node], port=0, limit=limit, marks=marks))
+        for node in probed
         if others
     }
-    await asyncio.gather(*(begun[node].wait() for node in hearing))
-    rest = await asyncio.gather(*map(send, hearing), *map(connect, mine))
-    heard = {node: await task for node, task in hearing.items()}
-    found = {way: said for part in rest for way, said in part.items()}
-    for (source, target, name), said in found.items():
-        there = heard.get(target)
-        if said or name.endswith("tcp") or there is None:
+    await asyncio.gather(*(started[node].wait() for node in sniffers))
+    rest = await asyncio.gather(*map(send, sniffers), *map(connect, probed))
+    sniffed = {node: await task for node, task in sniffers.items()}
+    outcomes = {check: outcome for part in rest for check, outcome in part.items()}
+    for (source, target, name), outcome in outcomes.items():
+        at_target = sniffed.get(target)
+        if outcome or name.endswith("tcp") or at_target is None:
             continue
-        ways = {way for way, _, _, text, _ in there.heard if text == f"{word} {source} {name}"}
-        found[source, target, name] = "ok" if "passed" in ways else "filtered" if "arrived" in ways else "lost"
-    return {way: said for way, said in found.items() if said}
+        stages = {stage for stage, _, _, text, _ in at_target.heard if text == f"{marker} {source} {name}"}
+        outcomes[source, target, name] = "ok" if "passed" in stages else "filtered" if "arrived" in stages else "lost"
+    return {check: outcome for check, outcome in outcomes.items() if outcome}
 
 
-def _tcp_ports(view: View, node_id: str) -> tuple[int, ...]:
+def _tcp_ports(view: NetworkState, node_id: str) -> tuple[int, ...]:
     node = view.snapshot.nodes.get(node_id)
     return (GOSSIP_PORT, manager_port(node)) if node is not None and node.manager is not None else (GOSSIP_PORT,)
 
 
-def endpoint(view: View, node_id: str, network: Network) -> tuple[str, int]:
+def endpoint(view: NetworkState, node_id: str, network: Network) -> tuple[str, int]:
     """Returns the address that a node's own load balancer has on a network, with its MTU; nothing where it has none."""
     balancer = view.balancers.get((node_id, network.id))
     subnets = [ip_network(text, strict=False) for text in network.subnets]
     for link in balancer.interfaces if balancer is not None else ():
         for text in link.addresses:
-            one = ip_interface(text)
-            if one.version == 4 and one.network.prefixlen < 32 and any(one.ip in subnet for subnet in subnets):
-                return str(one.ip), link.mtu
+            address = ip_interface(text)
+            if (
+                address.version == 4
+                and address.network.prefixlen < 32
+                and any(address.ip in subnet for subnet in subnets)
+            ):
+                return str(address.ip), link.mtu
     return "", 0
 
 
-def _chosen(view: View) -> dict[tuple[str, str], dict[str, str]]:
+def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
     """Returns nodes by address that each node tries on each overlay: every pair once for each kind of overlay, since
     encryption and size make the difference."""
-    tried: set[tuple[str, str, bool, int]] = set()
-    found: dict[tuple[str, str], dict[str, str]] = {}
+    seen: set[tuple[str, str, bool, int]] = set()
+    targets: dict[tuple[str, str], dict[str, str]] = {}
     overlays = [one for one in view.snapshot.networks.values() if one.driver == "overlay" and one.subnets]
     ends = {one.id: {id: end for id in view.nodes if (end := endpoint(view, id, one))[0]} for one in overlays}
     for network in sorted(overlays, key=lambda one: (-len(ends[one.id]), one.name)):
         for node, (_, mtu) in ends[network.id].items():
             for other, (address, _) in ends[network.id].items():
                 kind = (node, other, network.encrypted, mtu)
-                if other != node and kind not in tried:
-                    tried.add(kind)
-                    found.setdefault((node, network.id), {})[address] = other
-    return found
+                if other != node and kind not in seen:
+                    seen.add(kind)
+                    targets.setdefault((node, network.id), {})[address] = other
+    return targets
 
 
 async def _overlays(
-    cluster: Cluster, view: View, pairs: Collection[frozenset[str]]
-) -> dict[tuple[str, str, str], tuple[answers.Pinged, ...]]:
+    cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]]
+) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
     """Sends small and full packets from load balancer to load balancer."""
 
-    async def one(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, answers.Pinged]]:
+    async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:
         full = endpoint(view, node, network)[1]
         smaller = [full - step for step in _STEPS] if any(frozenset((node, id)) in pairs for id in to.values()) else []
-        values = {"at": balancer_of(network), "to": list(to), "sizes": [SMALL, full, *smaller], "limit": _FLIGHT}
-        done = await _ask(cluster, node, answers.Pings, "ping", **values)
+        values = {
+            "at": balancer_of(network),
+            "to": list(to),
+            "sizes": [SMALL, full, *smaller],
+            "limit": _PACKET_TIMEOUT,
+        }
+        done = await _request(cluster, node, responses.PingResults, "ping", **values)
         return ((to[ping.host], ping) for ping in (done.pinged if done is not None else ()))
 
-    work = {(node, id): one(node, view.snapshot.networks[id], to) for (node, id), to in _chosen(view).items()}
-    found: dict[tuple[str, str, str], tuple[answers.Pinged, ...]] = {}
+    work = {
+        (node, id): ping_from(node, view.snapshot.networks[id], to) for (node, id), to in _ping_targets(view).items()
+    }
+    results: dict[tuple[str, str, str], tuple[responses.PingResult, ...]] = {}
     for (node, id), pings in zip(work, await asyncio.gather(*work.values()), strict=True):
         for other, ping in pings:
-            found[node, other, id] = (*found.get((node, other, id), ()), ping)
-    return found
+            results[node, other, id] = (*results.get((node, other, id), ()), ping)
+    return results
 
 
-def expected(view: View, network: Network) -> dict[str, Service]:
+def expected(view: NetworkState, network: Network) -> dict[str, Service]:
     """Returns the services whose names a network's containers have to find: those with settled tasks on it."""
     services = view.snapshot.services
     return {s.name: s for task, _ in view.settled(network) if (s := services.get(task.service_id)) is not None}
 
 
-async def _names(cluster: Cluster, view: View) -> dict[tuple[str, str], tuple[answers.Named, ...]]:
+async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
     """Asks the resolver of a task per node and network for all services there."""
-    asked: dict[tuple[str, str], set[str]] = {}
+    queries: dict[tuple[str, str], set[str]] = {}
     at: dict[tuple[str, str], str] = {}
     for network in view.snapshot.networks.values():
         if network.driver != "overlay" or network.ingress:
@@ -181,15 +192,15 @@ async def _names(cluster: Cluster, view: View) -> dict[tuple[str, str], tuple[an
         for node, task in first.items():
             if node in view.nodes and node not in view.hung:
                 at[node, task.id] = task.container_id
-                asked.setdefault((node, task.id), set()).update(names, (f"tasks.{name}" for name in names))
+                queries.setdefault((node, task.id), set()).update(names, (f"tasks.{name}" for name in names))
 
-    async def one(node: str, task_id: str) -> tuple[answers.Named, ...]:
-        names = sorted(asked[node, task_id])
+    async def resolve_in(node: str, task_id: str) -> tuple[responses.LookupResult, ...]:
+        names = sorted(queries[node, task_id])
         values = {"at": at[node, task_id], "names": names, "server": "127.0.0.11"}
-        done = await _ask(cluster, node, answers.Names, "resolve", **values)
+        done = await _request(cluster, node, responses.LookupResults, "resolve", **values)
         return done.named if done is not None else ()
 
-    return dict(zip(asked, await asyncio.gather(*(one(*key) for key in asked)), strict=True))
+    return dict(zip(queries, await asyncio.gather(*(resolve_in(*key) for key in queries)), strict=True))
 
 
 def is_in(address: str, network: Network) -> bool:
@@ -197,14 +208,14 @@ def is_in(address: str, network: Network) -> bool:
     return any(ip_address(address) in ip_network(text, strict=False) for text in network.subnets)
 
 
-def networks_of(view: View, task_id: str) -> list[Network]:
+def networks_of(view: NetworkState, task_id: str) -> list[Network]:
     """Returns the overlays that a task is on."""
     task = view.snapshot.tasks.get(task_id)
     attached = {one.network_id for one in task.networks} if task is not None else set()
     return [one for one in view.snapshot.networks.values() if one.id in attached and not one.ingress]
 
 
-def service_of(view: View, address: str, network: Network) -> Service | None:
+def service_of(view: NetworkState, address: str, network: Network) -> Service | None:
     """Returns the service that an address on a network belongs to."""
     for service in relations(view.snapshot).services_on(network):
         if any(one.address.partition("/")[0] == address for one in service.virtual_ips):

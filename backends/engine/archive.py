@@ -19,14 +19,14 @@ from typing import BinaryIO, TypeVar, cast
 from urllib.parse import quote
 
 from backends.api import PathStat
-from backends.engine.answers import message_of, refusal
 from backends.engine.exec import Caller
 from backends.engine.paths import segment
+from backends.engine.responses import error_message, status_error
 from backends.errors import Disconnected, NotFound
 
 _T = TypeVar("_T")
 #: Seconds without any byte after which a stream is lost; writing a large file to a slow disk takes a while.
-_SILENCE = 120.0
+_IDLE_TIMEOUT = 120.0
 _BUFFER = 1024 * 1024
 #: Bits of Go's ``os.FileMode``.
 _GO_FOLDER, _GO_LINK = 1 << 31, 1 << 27
@@ -34,7 +34,7 @@ _GO_FOLDER, _GO_LINK = 1 << 31, 1 << 27
 _GO_SPECIAL = 1 << 26 | 1 << 25 | 1 << 24 | 1 << 21 | 1 << 19
 
 
-class _Connection(HTTPConnection):
+class _ArchiveConnection(HTTPConnection):
     """Connection to the private socket of an engine."""
 
     def __init__(self, engine: Caller) -> None:
@@ -44,33 +44,33 @@ class _Connection(HTTPConnection):
 
     def connect(self) -> None:
         self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        self.sock.settimeout(_SILENCE)
+        self.sock.settimeout(_IDLE_TIMEOUT)
         self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER)
         self.sock.connect(self._engine.socket_path)
         if self.cancelled:  # before there was a socket to shut down
             raise ConnectionAbortedError
 
-    def ask(
-        self, method: str, container_id: str, path: str, more: Mapping[str, str], over_folders: bool = False
+    def send_head(
+        self, method: str, container_id: str, path: str, headers: Mapping[str, str], over_folders: bool = False
     ) -> None:
         """Sends the head of a request."""
-        front, query = self._engine.front, f"path={quote(path, errors='surrogateescape')}"
+        defaults, query = self._engine.defaults, f"path={quote(path, errors='surrogateescape')}"
         query += "" if over_folders else "&noOverwriteDirNonDir=true"
         self.putrequest(
             method,
-            f"{front.prefix}/v{self._engine.api_version}/containers/{segment(container_id)}/archive?{query}",
+            f"{defaults.prefix}/v{self._engine.api_version}/containers/{segment(container_id)}/archive?{query}",
             skip_host=True,
             skip_accept_encoding=True,
         )
-        for name, text in {**front.headers, **more}.items():
+        for name, text in {**defaults.headers, **headers}.items():
             self.putheader(name, text)
         self.endheaders()
 
-    def answer(self) -> HTTPResponse:
+    def checked_response(self) -> HTTPResponse:
         """Waits for the answer. Raises the engine's refusal."""
         response = self.getresponse()
         if response.status >= 300:
-            raise refusal(response.status, message_of(response.read(_BUFFER)))
+            raise status_error(response.status, error_message(response.read(_BUFFER)))
         return response
 
     def stop(self) -> None:
@@ -101,21 +101,23 @@ class _Chunks(io.RawIOBase):
 async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
     """Looks up a path; ``None`` where there is nothing. A link has the path that it leads to."""
 
-    def ask(connection: _Connection) -> PathStat:
-        connection.ask("HEAD", container_id, path, {})
-        told = json.loads(base64.b64decode(connection.answer().getheader("X-Docker-Container-Path-Stat") or "e30="))
-        mode = int(told.get("mode") or 0)
+    def request(connection: _ArchiveConnection) -> PathStat:
+        connection.send_head("HEAD", container_id, path, {})
+        path_stat = json.loads(
+            base64.b64decode(connection.checked_response().getheader("X-Docker-Container-Path-Stat") or "e30=")
+        )
+        mode = int(path_stat.get("mode") or 0)
         return PathStat(
-            size=int(told.get("size") or 0),
+            size=int(path_stat.get("size") or 0),
             is_folder=bool(mode & _GO_FOLDER),
-            target=str(told.get("linkTarget") or "") if mode & _GO_LINK else "",
-            changed=str(told.get("mtime") or ""),
+            target=str(path_stat.get("linkTarget") or "") if mode & _GO_LINK else "",
+            changed=str(path_stat.get("mtime") or ""),
             is_special=bool(mode & _GO_SPECIAL),
             mode=mode & 0o777,
         )
 
     try:
-        return await _in_thread(engine, ask)
+        return await _in_thread(engine, request)
     except NotFound:
         # An answer to HEAD has no words: it may be the container that is missing.
         try:
@@ -125,37 +127,37 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
         return None
 
 
-async def read(engine: Caller, container_id: str, path: str, take: Callable[[BinaryIO], _T]) -> _T:
+async def read(engine: Caller, container_id: str, path: str, consume: Callable[[BinaryIO], _T]) -> _T:
     """Runs ``take`` on the tar stream of a file or folder, in a thread; what it leaves is not sent."""
 
-    def ask(connection: _Connection) -> _T:
-        connection.ask("GET", container_id, path, {})
-        return take(cast(BinaryIO, connection.answer()))
+    def request(connection: _ArchiveConnection) -> _T:
+        connection.send_head("GET", container_id, path, {})
+        return consume(cast(BinaryIO, connection.checked_response()))
 
-    return await _in_thread(engine, ask)
+    return await _in_thread(engine, request)
 
 
 async def write(
-    engine: Caller, container_id: str, folder: str, give: Callable[[BinaryIO], None], over_folders: bool
+    engine: Caller, container_id: str, folder: str, produce: Callable[[BinaryIO], None], over_folders: bool
 ) -> None:
     """Unpacks in a folder of the container what ``give`` writes as a tar stream, in a thread. Only with
     ``over_folders`` may a file take the place of a folder."""
 
-    def ask(connection: _Connection) -> None:
+    def request(connection: _ArchiveConnection) -> None:
         headers = {"Transfer-Encoding": "chunked", "Content-Type": "application/x-tar"}
-        connection.ask("PUT", container_id, folder, headers, over_folders)
+        connection.send_head("PUT", container_id, folder, headers, over_folders)
         try:
-            give(cast(BinaryIO, _Chunks(connection.sock)))
+            produce(cast(BinaryIO, _Chunks(connection.sock)))
             connection.sock.sendall(b"0\r\n\r\n")
         except (BrokenPipeError, ConnectionResetError):
             pass  # the engine has refused in the middle of it, and says why
-        connection.answer().read()
+        connection.checked_response().read()
 
-    await _in_thread(engine, ask)
+    await _in_thread(engine, request)
 
 
-async def _in_thread(engine: Caller, work: Callable[[_Connection], _T]) -> _T:
-    connection = _Connection(engine)
+async def _in_thread(engine: Caller, work: Callable[[_ArchiveConnection], _T]) -> _T:
+    connection = _ArchiveConnection(engine)
 
     def run() -> _T:
         try:

@@ -6,10 +6,10 @@ every log line) cost little.
 
 from __future__ import annotations
 
-from backends.errors import BadAnswer
+from backends.errors import BadResponse
 
 #: Largest plausible size of a chunk: that of the largest frame. Chunks are not buffered.
-_LARGEST = 2**32 + 8
+_MAX_CHUNK_SIZE = 2**32 + 8
 #: Most bytes of a frame that are buffered. Engines send 32 KiB at most, some log drivers a whole line.
 FRAME_LIMIT = 1024 * 1024
 #: Most bytes of one event, stats sample or progress message.
@@ -40,7 +40,7 @@ class Chunked:
         """Returns the body bytes in ``data``. Raises ``BadAnswer`` where a chunk has no size."""
         parts: list[bytes] = []
         ends: list[int] = []
-        position = given = 0
+        position = body_size = 0
         if self._rest:
             data = self._rest + data
             self._rest = b""
@@ -48,27 +48,27 @@ class Chunked:
         while position < size and not self.ended:
             if self._left:
                 stop = min(position + self._left, size)
-                kept = min(stop, position + max(self._left - 2, 0))
-                if kept > position:
-                    parts.append(data[position:kept])
-                    given += kept - position
+                body_end = min(stop, position + max(self._left - 2, 0))
+                if body_end > position:
+                    parts.append(data[position:body_end])
+                    body_size += body_end - position
                 self._left -= stop - position
                 position = stop
                 if not self._left:
-                    ends.append(given)
+                    ends.append(body_size)
                 continue
             end = data.find(b"\r\n", position)
             if end < 0:
                 if size - position > 4096:
-                    raise BadAnswer("The engine's stream is garbled: a chunk has no size.")
+                    raise BadResponse("The engine's stream is garbled: a chunk has no size.")
                 self._rest = data[position:]
                 break
             try:
                 length = int(data[position:end].partition(b";")[0], 16)
             except ValueError as error:
-                raise BadAnswer("The engine's stream is garbled: a chunk has no size.") from error
-            if not 0 <= length <= _LARGEST:
-                raise BadAnswer("The engine's stream is garbled: a chunk has no sensible size.")
+                raise BadResponse("The engine's stream is garbled: a chunk has no size.") from error
+            if not 0 <= length <= _MAX_CHUNK_SIZE:
+                raise BadResponse("The engine's stream is garbled: a chunk has no sensible size.")
             position = end + 2
             if length == 0:
                 self.ended = True
@@ -91,7 +91,7 @@ class LineSplitter:
         if not newline:
             self._rest += data
             if len(self._rest) > _JSON_LINE_LIMIT:
-                raise BadAnswer(f"The engine's stream is garbled: a line is over {_JSON_LINE_LIMIT >> 20} MiB long.")
+                raise BadResponse(f"The engine's stream is garbled: a line is over {_JSON_LINE_LIMIT >> 20} MiB long.")
             return b""
         whole = b"".join((self._rest, head, newline))
         self._rest = bytearray(rest)
@@ -128,7 +128,7 @@ class Frames:
             stream = data[position]
             length = int.from_bytes(data[position + 4 : position + _HEADER], "big")
             if stream > 3 or data[position + 1 : position + 4] != b"\0\0\0":
-                raise BadAnswer("The engine's stream is garbled: a frame has no sensible header.")
+                raise BadResponse("The engine's stream is garbled: a frame has no sensible header.")
             end = position + _HEADER + min(length, FRAME_LIMIT)
             if end > size:
                 break

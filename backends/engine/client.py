@@ -29,13 +29,13 @@ from backends.api import (
     SharedConnection,
     Transport,
 )
-from backends.engine import answers, listings, paths
-from backends.engine.answers import Answer, offset
+from backends.engine import listings, paths, responses
 from backends.engine.counter import Counter
-from backends.engine.front import Front, api_version, front_of
 from backends.engine.limits import Timeouts
 from backends.engine.pool import CallPool
-from backends.engine.prefetch import REST, Prefetch
+from backends.engine.prefetch import FIRST_PAINT_TIMEOUT, Prefetch
+from backends.engine.request_defaults import RequestDefaults, api_version, defaults_for
+from backends.engine.responses import EngineResponse, clock_offset
 from backends.errors import BackendError, Disconnected
 from backends.model import EngineInfo, Event, Key, Kind, Network, Swarm, Value
 from backends.wire import decode
@@ -44,13 +44,13 @@ if TYPE_CHECKING:
     from backends.engine.exec import HijackedExec
     from backends.engine.sdk import HttpSession, ResponseStream
     from backends.engine.streams import Channel, Parser, Reader
-    from backends.ssh.direct import Direct
+    from backends.ssh.direct import DirectClient
 
 
 _log = logging.getLogger(__name__)
 _VERSION = re.compile(r"\A/v\d+\.\d+(?=/)")
 #: Bytes of an answer that is decoded sooner than it is handed to a thread.
-_SMALL = 32 * 1024
+_MAX_INLINE_BYTES = 32 * 1024
 
 
 def unversioned(path: str) -> str:
@@ -59,19 +59,19 @@ def unversioned(path: str) -> str:
 
 
 @contextmanager
-def noted(method: str, path: str) -> Iterator[None]:
+def log_request(method: str, path: str) -> Iterator[None]:
     """Logs one request, which is made in the ``with`` block."""
-    began = time.monotonic()
-    how = "answered"
+    started = time.monotonic()
+    outcome = "answered"
     try:
         yield
     except Exception as error:
-        how = type(error).__name__
+        outcome = type(error).__name__
         raise
     finally:
         if _log.isEnabledFor(logging.DEBUG):
-            took = (time.monotonic() - began) * 1000
-            _log.debug("%s %s: %s after %.0f ms", method, unversioned(path).partition("?")[0], how, took)
+            elapsed_ms = (time.monotonic() - started) * 1000
+            _log.debug("%s %s: %s after %.0f ms", method, unversioned(path).partition("?")[0], outcome, elapsed_ms)
 
 
 _T = TypeVar("_T")
@@ -94,7 +94,7 @@ class SdkEngine:
         self._transport, self._prefetch, self._clock = transport, prefetch, clock
         self._timeouts = timeouts or Timeouts()
         self._counter = Counter()
-        self._pool = CallPool(spared=lambda: self._counter.arriving)
+        self._pool = CallPool(excluded_time=lambda: self._counter.arriving)
         self._socket_path = ""
         self._session: HttpSession | None = None
         self._session_lock = threading.Lock()
@@ -120,9 +120,9 @@ class SdkEngine:
         return self._socket_path
 
     @functools.cached_property
-    def front(self) -> Front:
+    def defaults(self) -> RequestDefaults:
         """Prefix and headers of all requests; read for the first one."""
-        return front_of(self.endpoint)
+        return defaults_for(self.endpoint)
 
     @property
     def shared(self) -> SharedConnection | None:
@@ -132,21 +132,21 @@ class SdkEngine:
     def budget(self) -> Budget:
         return self._counter.budget
 
-    def slow(self, since: float) -> None:
+    def report_slow(self, since: float) -> None:
         self._counter.slow(since)
 
-    async def accepts(self) -> bool:
+    async def accepts_connections(self) -> bool:
         from backends.engine.sdk import HttpSession
 
-        def ask(left: float) -> None:
-            session = HttpSession(self._socket_path, self.front, self._counter)
+        def ping(left: float) -> None:
+            session = HttpSession(self._socket_path, self.defaults, self._counter)
             try:
-                session.ask("GET", self._versioned("/_ping"), limit=left)
+                session.request("GET", self._versioned("/_ping"), limit=left)
             finally:
                 session.close()
 
         try:
-            await self._pool.run(ask, self._timeouts.read, "/_ping")
+            await self._pool.run(ping, self._timeouts.read, "/_ping")
         except BackendError:
             return False
         return True
@@ -168,12 +168,12 @@ class SdkEngine:
     async def info(self) -> EngineInfo:
         """Fetches the engine's info; its version is as of ``connect``."""
 
-        def decoded(body: bytes, date: str, asked: float) -> EngineInfo:
+        def parse(body: bytes, date: str, sent: float) -> EngineInfo:
             info = decode.engine_info(body, self._version_body)
-            clock = offset(info.system_time, date, asked, self._clock())
+            clock = clock_offset(info.system_time, date, sent, self._clock())
             return msgspec.structs.replace(info, clock=clock)
 
-        info = await self._answered(listings.INFO, self._timeouts.read, decoded)
+        info = await self._fetch_timed(listings.INFO, self._timeouts.read, parse)
         self._node_id = info.swarm.node_id
         return info
 
@@ -191,19 +191,19 @@ class SdkEngine:
             path += ("&" if "?" in path else "?") + urlencode({"filters": text})
         node_id = await self._node()
         return await self._fetch(
-            path, self._timeouts.listing, lambda body: answers.listed(kind, body, node_id, self._clock())
+            path, self._timeouts.listing, lambda body: responses.decode_listing(kind, body, node_id, self._clock())
         )
 
     async def inspect(self, key: Key) -> Json:
-        return await self._fetch(paths.inspection(key), self._timeouts.read, answers.plain_json)
+        return await self._fetch(paths.inspection(key), self._timeouts.read, responses.plain_json)
 
     async def network(self, network_id: str) -> Network:
         node_id = await self._node()
 
-        def decoded(body: bytes) -> Network:
+        def parse(body: bytes) -> Network:
             return decode.network(body, node_id)
 
-        return await self._fetch(f"/networks/{paths.segment(network_id)}", self._timeouts.read, decoded)
+        return await self._fetch(f"/networks/{paths.segment(network_id)}", self._timeouts.read, parse)
 
     async def call(
         self,
@@ -220,11 +220,11 @@ class SdkEngine:
         limit = timeout or (self._timeouts.read if method in ("GET", "HEAD") else self._timeouts.write)
         encoded = body if body is None or isinstance(body, bytes) else msgspec.json.encode(body)
 
-        def ask(left: float) -> Json:
-            answer = self._ask(method, self._versioned(path), left, params, encoded, headers)
-            return answers.json_or_text(answer)
+        def send(left: float) -> Json:
+            response = self._send(method, self._versioned(path), left, params, encoded, headers)
+            return responses.json_or_text(response)
 
-        return await self._pool.run(ask, limit, f"{method} {path.partition('?')[0]}")
+        return await self._pool.run(send, limit, f"{method} {path.partition('?')[0]}")
 
     @contextlib.asynccontextmanager
     async def events(self, since: float | None = None) -> AsyncIterator[AsyncIterator[Sequence[Event]]]:
@@ -243,9 +243,11 @@ class SdkEngine:
         from backends.engine.loglines import LogParser
         from backends.engine.streams import LOG_CAPACITY
 
-        of_swarm = key.kind is not Kind.CONTAINER
+        is_swarm_object = key.kind is not Kind.CONTAINER
         params = paths.log_query(key, options)
-        parser = LogParser("" if key.kind is Kind.SERVICE else key.id, details=of_swarm, keep_details=options.details)
+        parser = LogParser(
+            "" if key.kind is Kind.SERVICE else key.id, details=is_swarm_object, keep_details=options.details
+        )
 
         def batch(lines: Sequence[LogLine], skipped: int) -> LogBatch:
             return LogBatch(tuple(lines), skipped)
@@ -270,30 +272,30 @@ class SdkEngine:
     ) -> AsyncIterator[AsyncIterator[Sequence[Json]]]:
         from backends.engine.streams import LOG_CAPACITY, SampleParser
 
-        def good(lines: Sequence[Json], skipped: int) -> Sequence[Json]:
+        def raise_on_error(lines: Sequence[Json], skipped: int) -> Sequence[Json]:
             for line in lines:
                 # ``error`` is deprecated for ``errorDetail``; engines send either, or both.
                 if isinstance(line, dict) and (error := line.get("errorDetail") or line.get("error")):
                     message = error.get("message") if isinstance(error, dict) else None
-                    raise answers.refusal(500, str(message or line.get("error") or error))
+                    raise responses.status_error(500, str(message or line.get("error") or error))
             return lines
 
         async with self._stream(
-            path, {}, SampleParser(), good, LOG_CAPACITY, what="progress", method="POST", more=headers
+            path, {}, SampleParser(), raise_on_error, LOG_CAPACITY, what="progress", method="POST", headers=headers
         ) as batches:
             yield batches
 
     async def exec(self, container_id: str, request: ExecRequest) -> HijackedExec:
         from backends.engine import exec as execs
 
-        return self._kept(await execs.start(self, container_id, request))
+        return self._track(await execs.start(self, container_id, request))
 
     async def attach(self, container_id: str) -> HijackedExec:
         from backends.engine import exec as execs
 
-        return self._kept(await execs.attach(self, container_id))
+        return self._track(await execs.attach(self, container_id))
 
-    def _kept(self, session: HijackedExec) -> HijackedExec:
+    def _track(self, session: HijackedExec) -> HijackedExec:
         """Remembers a session until it is closed."""
         self._execs.add(session)
         session.on_close(lambda: self._execs.discard(session))
@@ -344,55 +346,55 @@ class SdkEngine:
             await self.info()
         return self._node_id or ""
 
-    async def _fetch(self, path: str, limit: float, decoded: Callable[[bytes], _T], *, prefix: bool = True) -> _T:
+    async def _fetch(self, path: str, limit: float, parse: Callable[[bytes], _T], *, prefix: bool = True) -> _T:
         """Returns the decoded body of a ``GET``."""
-        return await self._answered(path, limit, lambda body, date, asked: decoded(body), prefix=prefix)
+        return await self._fetch_timed(path, limit, lambda body, date, sent: parse(body), prefix=prefix)
 
-    async def _answered(self, path: str, limit: float, decoded: _Decoder[_T], *, prefix: bool = True) -> _T:
+    async def _fetch_timed(self, path: str, limit: float, parse: _Decoder[_T], *, prefix: bool = True) -> _T:
         """Requests and decodes on a thread; uses a prefetched answer once. ``decoded`` gets the body, the ``Date``
         header, and the time of the request."""
-        found = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
-        small = found.take_small(path) if found is not None else None
-        known: _T | None = found.decoded.pop(path, None) if found is not None else None
-        if found is not None and small is not None:
-            self._counted(path, small)
-            return known or decoded(small, "", found.started)
+        prefetched = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
+        small = prefetched.take_small(path) if prefetched is not None else None
+        cached: _T | None = prefetched.decoded.pop(path, None) if prefetched is not None else None
+        if prefetched is not None and small is not None:
+            self._count_prefetched(path, small)
+            return cached or parse(small, "", prefetched.started)
         if (direct := self._direct) is not None:
-            asked, name = self._clock(), path.partition("?")[0]
+            sent, name = self._clock(), path.partition("?")[0]
             self._counter.request("GET", path)
-            with noted("GET", path):
-                request = self._get(self._versioned(path) if prefix else path)
-                answer = await direct.get(request, f"GET {name}", limit, self._counter)
-            self._counter.received(len(answer.body))
-            if len(answer.body) <= _SMALL:
-                return decoded(answer.body, answer.date, asked)
-            return await self._pool.run(lambda _: decoded(answer.body, answer.date, asked), limit, name)
+            with log_request("GET", path):
+                request = self._build_get(self._versioned(path) if prefix else path)
+                response = await direct.get(request, f"GET {name}", limit, self._counter)
+            self._counter.received(len(response.body))
+            if len(response.body) <= _MAX_INLINE_BYTES:
+                return parse(response.body, response.date, sent)
+            return await self._pool.run(lambda _: parse(response.body, response.date, sent), limit, name)
 
         def fetch(left: float) -> _T:
-            if found is not None and found.has(path):
-                body = found.take(path, left)
+            if prefetched is not None and prefetched.has(path):
+                body = prefetched.take(path, left)
                 if body is not None:
-                    return decoded(self._counted(path, body), "", found.started)
-            asked = self._clock()
-            answer = self._ask("GET", self._versioned(path) if prefix else path, left)
-            return decoded(answer.body, answer.date, asked)
+                    return parse(self._count_prefetched(path, body), "", prefetched.started)
+            sent = self._clock()
+            response = self._send("GET", self._versioned(path) if prefix else path, left)
+            return parse(response.body, response.date, sent)
 
         return await self._pool.run(fetch, limit, path.partition("?")[0])
 
     @property
-    def _direct(self) -> Direct | None:
+    def _direct(self) -> DirectClient | None:
         """Way for reads that needs no thread; only SSH has one."""
         return getattr(self._transport, "direct", None)
 
-    def _get(self, path: str) -> bytes:
-        return self.front.request("GET", path, {"Accept-Encoding": "identity"})
+    def _build_get(self, path: str) -> bytes:
+        return self.defaults.request("GET", path, {"Accept-Encoding": "identity"})
 
-    def _counted(self, path: str, body: bytes) -> bytes:
+    def _count_prefetched(self, path: str, body: bytes) -> bytes:
         self._counter.request("GET", path)
         self._counter.received(len(body))
         return body
 
-    def _ask(
+    def _send(
         self,
         method: str,
         path: str,
@@ -400,24 +402,24 @@ class SdkEngine:
         params: Mapping[str, str] | None = None,
         body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
+    ) -> EngineResponse:
         """Sends one request; called on a thread of the pool."""
         self._counter.request(method, unversioned(path))
-        with noted(method, path):
-            answer = self._http().ask(method, path, limit=limit, params=params, body=body, headers=headers)
-        self._counter.received(len(answer.body))
-        return answer
+        with log_request(method, path):
+            response = self._http().request(method, path, limit=limit, params=params, body=body, headers=headers)
+        self._counter.received(len(response.body))
+        return response
 
     def _http(self) -> HttpSession:
         if self._session is None and self._prefetch is not None:
-            self._prefetch.shown.wait(REST)
+            self._prefetch.shown.wait(FIRST_PAINT_TIMEOUT)
         from backends.engine.sdk import HttpSession
 
         with self._session_lock:
             if self._session is None:
                 if not self._socket_path or self._closed:
                     raise Disconnected("There is no connection to the engine.")
-                self._session = HttpSession(self._socket_path, self.front, self._counter)
+                self._session = HttpSession(self._socket_path, self.defaults, self._counter)
             return self._session
 
     @contextlib.asynccontextmanager
@@ -432,7 +434,7 @@ class SdkEngine:
         what: str,
         endless: bool = False,
         method: str = "GET",
-        more: Mapping[str, str] | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> AsyncIterator[AsyncIterator[_B]]:
         """Opens a stream. One that is ``endless`` drops no items, and its end is a loss. ``more`` are headers."""
         from backends.engine.streams import Batches, Channel, Reader
@@ -448,11 +450,11 @@ class SdkEngine:
                 reading.cancel()
             return
 
-        def opened(path: str, *, limit: float, params: Mapping[str, str]) -> ResponseStream:
-            return self._http().stream(path, limit=limit, params=params, method=method, headers=more)
+        def open_stream(path: str, *, limit: float, params: Mapping[str, str]) -> ResponseStream:
+            return self._http().stream(path, limit=limit, params=params, method=method, headers=headers)
 
         reader = Reader(
-            opened,
+            open_stream,
             self._versioned(path),
             params,
             parser,
@@ -464,36 +466,42 @@ class SdkEngine:
         )
         self._readers.add(reader)
         try:
-            with noted(method, path):
+            with log_request(method, path):
                 await reader.open()
             yield Batches(channel, shape)
         finally:
             reader.stop()
             self._readers.discard(reader)
-            await reader.parted()
+            await reader.join()
 
     async def _follow(
-        self, direct: Direct, path: str, params: Mapping[str, str], parser: Parser[_T], channel: Channel[_T], what: str
+        self,
+        direct: DirectClient,
+        path: str,
+        params: Mapping[str, str],
+        parser: Parser[_T],
+        channel: Channel[_T],
+        what: str,
     ) -> asyncio.Task[None]:
         """Opens an endless stream without a thread; returns the task that feeds the channel."""
         from backends.engine.streams import Overflow
 
-        def take(data: bytes) -> None:
+        def on_data(data: bytes) -> None:
             self._counter.received(len(data))
             try:
                 channel.put(parser.feed(data))
             except Overflow:
                 raise Disconnected(f"The {what} came faster than they could be taken in.") from None
 
-        def ended(reading: asyncio.Task[None]) -> None:
+        def on_done(reading: asyncio.Task[None]) -> None:
             self._following.discard(reading)
             error = None if reading.cancelled() else reading.exception()
             lost = Disconnected(f"The connection ended while the {what} were read.", original=str(error or ""))
             channel.end(error if isinstance(error, BackendError) else lost)
 
-        request = self._get(self._versioned(f"{path}?{urlencode(params)}" if params else path))
-        with noted("GET", path):
-            reading = await direct.follow(request, f"GET {path}", self._timeouts.header(what), self._counter, take)
+        request = self._build_get(self._versioned(f"{path}?{urlencode(params)}" if params else path))
+        with log_request("GET", path):
+            reading = await direct.follow(request, f"GET {path}", self._timeouts.header(what), self._counter, on_data)
         self._following.add(reading)
-        reading.add_done_callback(ended)
+        reading.add_done_callback(on_done)
         return reading

@@ -10,7 +10,7 @@ from backends.api import Budget
 from backends.engine.paths import family
 
 #: Bytes a second below which an answer does not count as arriving: the engine itself hesitates.
-_SLOWEST = 1000.0
+_MIN_RATE = 1000.0
 
 
 class Counter:
@@ -40,16 +40,16 @@ class Counter:
         """Counts ``size`` bytes that arrived just now, awaited since then in monotonic seconds. Time in which parts of
         several answers were awaited counts once."""
         self._parts += 1
-        self._spare(since, size / _SLOWEST)
+        self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
         """Notes that the connection was so slow since then that no answer could be expected."""
-        self._spare(since, float("inf"))
+        self._add_transfer_time(since, float("inf"))
 
-    def _spare(self, since: float, most: float) -> None:
+    def _add_transfer_time(self, since: float, max_seconds: float) -> None:
         now = time.monotonic()
         with self._lock:
-            self._arriving += min(max(0.0, now - max(since, self._arrived)), most)
+            self._arriving += min(max(0.0, now - max(since, self._arrived)), max_seconds)
             self._arrived = now
 
     @property

@@ -16,10 +16,10 @@ from typing import Protocol
 import msgspec
 
 from backends.api import ExecRequest, Json
-from backends.engine.answers import head_of, message_of, refusal
 from backends.engine.chunks import STDOUT, Chunked, Frames
-from backends.engine.front import Front
 from backends.engine.paths import segment
+from backends.engine.request_defaults import RequestDefaults
+from backends.engine.responses import error_message, parse_head, status_error
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
 
 #: Bytes to read at once; twice as much is buffered before the other side has to wait.
@@ -27,7 +27,7 @@ CHUNK = 256 * 1024
 
 
 async def hijack(
-    socket_path: str, front: Front, path: str, body: bytes, limit: float
+    socket_path: str, defaults: RequestDefaults, path: str, body: bytes, limit: float
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Sends the request and returns the bare connection once the engine has agreed. Output right after the header stays
     in the reader."""
@@ -36,9 +36,9 @@ async def hijack(
         async with asyncio.timeout(limit):
             reader, writer = await asyncio.open_unix_connection(socket_path, limit=CHUNK)
             try:
-                writer.write(front.request("POST", path, headers, body))
+                writer.write(defaults.request("POST", path, headers, body))
                 await writer.drain()
-                status, headers = head_of(await reader.readuntil(b"\r\n\r\n"))
+                status, headers = parse_head(await reader.readuntil(b"\r\n\r\n"))
                 if status in (101, 200):
                     return reader, writer
                 text = await _error_body(reader, headers)
@@ -50,7 +50,7 @@ async def hijack(
         raise TimedOut(f"The engine did not start the command within {limit:.3g} s.") from error
     except (OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError) as error:
         raise Disconnected("The engine closed the connection instead of starting the command.") from error
-    raise refusal(status, message_of(text))
+    raise status_error(status, error_message(text))
 
 
 async def _error_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> bytes:
@@ -68,21 +68,21 @@ async def _error_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> 
 #: Shells in the order in which they are tried.
 SHELLS = ("bash", "ash", "sh")
 #: Script for ``sh`` that names the first of them in a line, and becomes it.
-_BECOME = f"for _shell in {' '.join(SHELLS)}; do command -v $_shell && exec $_shell; done"
+_EXEC_SHELL_SCRIPT = f"for _shell in {' '.join(SHELLS)}; do command -v $_shell && exec $_shell; done"
 #: Variables that any ``sh`` passes on as they are: dash drops names like ``node.role``, bash its prompts.
-_PASSED_ON = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.ASCII)
+_PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.ASCII)
 #: Detach sequence that nobody types (NUL). The engine holds back the first key of the sequence until the next one
 #: comes; its default begins with ctrl-p, the shell's key for the last command.
 _DETACH_KEYS = "ctrl-@,ctrl-],ctrl-@,ctrl-]"
 _START_LIMIT = 15.0
 _PROBE_LIMIT = 10.0
-_SILENT = "The container did not answer while a shell was looked for."
+_PROBE_TIMED_OUT = "The container did not answer while a shell was looked for."
 #: Seconds after the end of its output in which a command normally ends too: its pipes are open as long as it runs.
-_LATE = 5.0
+_EXIT_TIMEOUT = 5.0
 #: Seconds between attempts to size the terminal of a command that is just starting.
-_UNTIL_STARTED = (0.02, 0.05, 0.1, 0.2, 0.4)
+_RESIZE_DELAYS = (0.02, 0.05, 0.1, 0.2, 0.4)
 #: Seconds that a shell has after ctrl-c and after each ctrl-d: it drops input typed before its prompt is back.
-_AFTER_KEY = (0.15, 0.2, 0.3, 0.5)
+_KEY_DELAYS = (0.15, 0.2, 0.3, 0.5)
 
 
 class NoShell(BackendError):
@@ -105,7 +105,7 @@ class Caller(Protocol):
         """Negotiated API version."""
 
     @property
-    def front(self) -> Front:
+    def defaults(self) -> RequestDefaults:
         """Prefix and headers of all requests."""
 
     async def call(self, method: str, path: str, *, body: Json = None, timeout: float | None = None) -> Json:
@@ -145,13 +145,13 @@ class HijackedExec:
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
         self._listeners.append(listener)
 
-    async def became_shell(self) -> bool:
+    async def read_shell_name(self) -> bool:
         """Reads the line of ``_BECOME``; returns whether it names a shell, which is the command from now on."""
         try:
             async with asyncio.timeout(_PROBE_LIMIT):
                 line = await self._reader.readline()
         except TimeoutError as error:
-            raise TimedOut(_SILENT) from error
+            raise TimedOut(_PROBE_TIMED_OUT) from error
         except (OSError, ValueError):
             return False
         self._command = (line.decode("utf-8", "replace").strip().rpartition("/")[2],)
@@ -194,7 +194,7 @@ class HijackedExec:
         moment, as the docker CLI does; then it is ignored, since the command may have ended."""
         if columns <= 0 or rows <= 0:
             return
-        for pause in _UNTIL_STARTED:
+        for pause in _RESIZE_DELAYS:
             try:
                 await self._engine.call("POST", f"/exec/{self._id}/resize?h={rows}&w={columns}", timeout=_START_LIMIT)
                 return
@@ -216,7 +216,7 @@ class HijackedExec:
                 self._code = code
                 break
             if self._ended.is_set():
-                if waited > _LATE:
+                if waited > _EXIT_TIMEOUT:
                     raise Disconnected("The connection to the command was lost, and it runs on there.")
                 await asyncio.sleep(pause)  # the engine closes the output a moment before it notes the code
                 waited += pause
@@ -236,7 +236,7 @@ class HijackedExec:
         self._closed = True
         try:
             if self._tty and not self._ended.is_set() and not self._writer.is_closing():
-                await self._leave()
+                await self._send_exit_keys()
         finally:
             self._ended.set()
             if self._writer.transport.get_write_buffer_size():
@@ -247,8 +247,8 @@ class HijackedExec:
                 if (work := listener()) is not None:
                     await work
 
-    async def _leave(self) -> None:
-        for number, seconds in enumerate(_AFTER_KEY):
+    async def _send_exit_keys(self) -> None:
+        for number, seconds in enumerate(_KEY_DELAYS):
             self._writer.write(b"\x04" if number else b"\x03")
             try:
                 async with asyncio.timeout(seconds):
@@ -293,7 +293,7 @@ async def attach(engine: Caller, container_id: str) -> AttachedContainer:
     """Starts a container that was created, attached to it from its first byte on. Raises ``BackendError``."""
     path = f"/v{engine.api_version}/containers/{segment(container_id)}/attach?stream=1&stdin=1&stdout=1&stderr=1"
     session = AttachedContainer(
-        engine, container_id, *await hijack(engine.socket_path, engine.front, path, b"", _START_LIMIT)
+        engine, container_id, *await hijack(engine.socket_path, engine.defaults, path, b"", _START_LIMIT)
     )
     try:
         await engine.call("POST", f"/containers/{segment(container_id)}/start", timeout=_START_LIMIT)
@@ -306,7 +306,9 @@ async def attach(engine: Caller, container_id: str) -> AttachedContainer:
 async def start(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec:
     """Starts the command of ``request``, or the first shell that exists. Raises ``NoShell``, ``NotFound``, ``Conflict``
     (the container does not run) and other errors of the engine."""
-    session = await _shell_at_once(engine, container_id, request) if request.tty and not request.command else None
+    session = (
+        await _start_shell_directly(engine, container_id, request) if request.tty and not request.command else None
+    )
     if session is None:
         command = request.command or (await find_shell(engine, container_id, user=request.user),)
         session = await _start(engine, container_id, request, command)
@@ -315,25 +317,27 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
     return session
 
 
-async def _shell_at_once(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
+async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
     """Finds and starts the shell with one command, since each takes the engine as long as a whole ``docker exec``.
     Returns ``None`` where ``sh`` cannot do that, or would change the environment on the way."""
     try:
-        found = await engine.call("GET", f"/containers/{segment(container_id)}/json")
-        config = found.get("Config") if isinstance(found, dict) else None
+        container = await engine.call("GET", f"/containers/{segment(container_id)}/json")
+        config = container.get("Config") if isinstance(container, dict) else None
         env = config.get("Env") or [] if isinstance(config, dict) else None
-        if not isinstance(env, list) or not all(_PASSED_ON.match(str(one)) for one in (*env, *request.env)):
+        if not isinstance(env, list) or not all(
+            _PRESERVED_ENV.match(str(variable)) for variable in (*env, *request.env)
+        ):
             return None
-        session = await _start(engine, container_id, request, ("sh", "-c", _BECOME))
+        session = await _start(engine, container_id, request, ("sh", "-c", _EXEC_SHELL_SCRIPT))
     except ApiError:
         return None  # the search tells a missing shell from other reasons
-    became = False
+    is_shell = False
     try:
-        became = await session.became_shell()
+        is_shell = await session.read_shell_name()
     finally:
-        if not became:
+        if not is_shell:
             await session.close()
-    return session if became else None
+    return session if is_shell else None
 
 
 async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> str:
@@ -343,9 +347,9 @@ async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> st
     """
     names = " || ".join(f"command -v {name}" for name in SHELLS)
     code, output = await _probe(engine, container_id, ("sh", "-c", names), user)
-    found = output.strip().rpartition("/")[2]
-    if code == 0 and found in SHELLS:
-        return found
+    shell = output.strip().rpartition("/")[2]
+    if code == 0 and shell in SHELLS:
+        return shell
     if "chdir to cwd" in output:
         raise BackendError(
             "Nothing can be started in this container: its working folder is gone, or may not be entered.",
@@ -376,7 +380,7 @@ async def _probe(engine: Caller, container_id: str, command: tuple[str, ...], us
             finally:
                 await session.close()
     except TimeoutError as error:
-        raise TimedOut(_SILENT) from error
+        raise TimedOut(_PROBE_TIMED_OUT) from error
     except ApiError as error:
         if "executable file not found" in error.original or "no such file or directory" in error.original:
             return 127, ""
@@ -405,12 +409,14 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
     start_spec: dict[str, Json] = {"Detach": False, "Tty": request.tty}
     if sized and _has_console_size(engine.api_version):
         spec["ConsoleSize"] = start_spec["ConsoleSize"] = [rows, columns]
-    made = await engine.call("POST", f"/containers/{segment(container_id)}/exec", body=spec)
-    exec_id = made.get("Id") if isinstance(made, dict) else None
+    created = await engine.call("POST", f"/containers/{segment(container_id)}/exec", body=spec)
+    exec_id = created.get("Id") if isinstance(created, dict) else None
     if not isinstance(exec_id, str) or not exec_id:
-        raise Disconnected("The engine made no exec instance.", original=str(made)[:400])
+        raise Disconnected("The engine made no exec instance.", original=str(created)[:400])
     path = f"/v{engine.api_version}/exec/{segment(exec_id)}/start"
-    reader, writer = await hijack(engine.socket_path, engine.front, path, msgspec.json.encode(start_spec), _START_LIMIT)
+    reader, writer = await hijack(
+        engine.socket_path, engine.defaults, path, msgspec.json.encode(start_spec), _START_LIMIT
+    )
     return HijackedExec(engine, exec_id, command, request.tty, reader, writer)
 
 

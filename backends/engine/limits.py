@@ -32,13 +32,13 @@ class Timeouts(Struct, frozen=True):
 class Deadline:
     """End of ``limit`` seconds from now on, not counting the seconds by which ``spared`` grows meanwhile."""
 
-    __slots__ = ("_end", "_spared")
+    __slots__ = ("_end", "_excluded_time")
 
-    def __init__(self, limit: float, spared: Callable[[], float]) -> None:
-        self._spared = spared
-        self._end = time.monotonic() + limit - spared()
+    def __init__(self, limit: float, excluded_time: Callable[[], float]) -> None:
+        self._excluded_time = excluded_time
+        self._end = time.monotonic() + limit - excluded_time()
 
     @property
     def left(self) -> float:
         """Remaining seconds; negative once it is over."""
-        return self._end + self._spared() - time.monotonic()
+        return self._end + self._excluded_time() - time.monotonic()

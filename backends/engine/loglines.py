@@ -9,14 +9,14 @@ from collections.abc import Iterator, Sequence
 from urllib.parse import unquote_plus
 
 from backends.api import ENGINE, LogLine
-from backends.engine.answers import sentence
 from backends.engine.chunks import FRAME_LIMIT, STDOUT, Frames, is_multiplexed
+from backends.engine.responses import format_message
 
 #: RFC 3339 as the engine writes it before each line: in UTC or, with some log drivers, in the zone of its machine.
 _STAMP = re.compile(rb"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) ")
 _STAMP_SIZE = len("2026-11-24T10:00:00.500000000+02:00 ")
 #: Prefix of the engine's own messages within a log, which have no time stamp (moby's logstream.Write).
-_OWN_WORDS = b"Error grabbing logs: "
+_ENGINE_ERROR_PREFIX = b"Error grabbing logs: "
 _TASK = "com.docker.swarm.task.id"
 _NODE = "com.docker.swarm.node.id"
 _SWARM = "com.docker.swarm."
@@ -36,10 +36,10 @@ class LogParser:
         self._source = source
         self._details, self._keep_details = details, keep_details
         self._frames: Frames | None = None
-        self._begun = False
+        self._started = False
         self._raw: list[bytes] = []
         self._raw_size = 0
-        self._within: _Unfinished | None = None
+        self._continued: _Unfinished | None = None
         """The line that the waiting bytes continue, where they are the rest of an overlong message."""
         self._open: dict[tuple[str, str], _Unfinished] = {}
         self._second, self._epoch = (b"", b""), 0
@@ -47,85 +47,87 @@ class LogParser:
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[LogLine]:
         """Returns the lines that are complete."""
-        if not self._begun:
+        if not self._started:
             if not data:
                 return []
-            self._begun = True
+            self._started = True
             if is_multiplexed(data):
                 self._frames = Frames(b" [message cut]\n")
         lines: list[LogLine] = []
         if self._frames is None:
-            self._plain(data, ends, lines)
+            self._parse_tty(data, ends, lines)
         else:
             for stream, payload in self._frames.feed(data):
                 whole = payload.endswith(b"\n")
-                self._message(stream, payload[:-1] if whole else payload, whole, lines)
+                self._parse_message(stream, payload[:-1] if whole else payload, whole, lines)
         return lines
 
     def finish(self) -> list[LogLine]:
         """Returns the rest without a newline at the end."""
         lines: list[LogLine] = []
-        self._rest(True, lines)
+        self._flush(True, lines)
         lines += [line for unfinished in self._open.values() for line in unfinished.add(b"", True)]
         self._open.clear()
         return lines
 
-    def _plain(self, data: bytes, ends: Sequence[int], lines: list[LogLine]) -> None:
+    def _parse_tty(self, data: bytes, ends: Sequence[int], lines: list[LogLine]) -> None:
         """Parses output of a terminal, which has no frames: a message ends with a newline, or with the engine's
         piece."""
         start = 0
         for end in ends:
-            if data.endswith(b"\n", 0, end) or not _may_begin(data[end : end + _STAMP_SIZE]):
+            if data.endswith(b"\n", 0, end) or not _may_start_message(data[end : end + _STAMP_SIZE]):
                 continue  # a proxy may have cut the pieces differently
-            self._newlines(data[start:end], lines)
-            self._rest(False, lines)
+            self._split_lines(data[start:end], lines)
+            self._flush(False, lines)
             start = end
-        self._newlines(data[start:], lines)
+        self._split_lines(data[start:], lines)
 
-    def _newlines(self, data: bytes, lines: list[LogLine]) -> None:
+    def _split_lines(self, data: bytes, lines: list[LogLine]) -> None:
         head, newline, rest = data.rpartition(b"\n")
         if newline:
             for message in b"".join((*self._raw, head)).split(b"\n"):
-                self._message(STDOUT, message, True, lines)
+                self._parse_message(STDOUT, message, True, lines)
             self._raw, self._raw_size = [], 0
         if rest:
             self._raw.append(rest)
             self._raw_size += len(rest)
         if self._raw_size > FRAME_LIMIT:
-            self._within = self._rest(False, lines)
+            self._continued = self._flush(False, lines)
 
-    def _rest(self, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
+    def _flush(self, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
         """Parses the waiting bytes without a newline as a message."""
         if not self._raw:
-            self._within = None
+            self._continued = None
             return None
         message = b"".join(self._raw)
         self._raw, self._raw_size = [], 0
-        return self._message(STDOUT, message, whole, lines)
+        return self._parse_message(STDOUT, message, whole, lines)
 
-    def _message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
+    def _parse_message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
         """Parses one message of the engine; ``whole`` if a newline ended it. Else the next part continues the line,
         which is returned."""
-        begun, self._within = self._within, None
-        if begun is not None:
+        pending, self._continued = self._continued, None
+        if pending is not None:
             text = message
         else:
             time, nanos, rest = self._stamp(message)
-            if time is None and message.startswith(_OWN_WORDS):
-                lines.append(LogLine(None, ENGINE, sentence(_decode(message[len(_OWN_WORDS) : LINE_LIMIT]))))
+            if time is None and message.startswith(_ENGINE_ERROR_PREFIX):
+                lines.append(
+                    LogLine(None, ENGINE, format_message(_decode(message[len(_ENGINE_ERROR_PREFIX) : LINE_LIMIT])))
+                )
                 return None
             source, node, text = self._origin(rest)
             whole = whole or len(text) < _PART
-            begun = self._open.get((stream, source)) if self._open else None
-            if begun is None:
+            pending = self._open.get((stream, source)) if self._open else None
+            if pending is None:
                 if whole and len(text) <= LINE_LIMIT and b"\n" not in text:
                     lines.append(LogLine(time, stream, _decode(text), source, node, nanos))
                     return None
-                begun = self._open[stream, source] = _Unfinished(time, nanos, stream, source, node)
-        lines += begun.add(text, whole)
+                pending = self._open[stream, source] = _Unfinished(time, nanos, stream, source, node)
+        lines += pending.add(text, whole)
         if whole:
-            del self._open[stream, begun.source]
-        return None if whole else begun
+            del self._open[stream, pending.source]
+        return None if whole else pending
 
     def _stamp(self, message: bytes) -> tuple[float | None, int, bytes]:
         """Splits a message into (seconds since the epoch, nanoseconds of that second, rest)."""
@@ -151,9 +153,9 @@ class LogParser:
             return self._source, "", message
         if attributes != self._attributes[0]:
             self._attributes = (attributes, _parse_details(attributes))
-        task, node, kept = self._attributes[1]
-        if kept and self._keep_details:
-            text = kept.encode() + b" " + text
+        task, node, extra = self._attributes[1]
+        if extra and self._keep_details:
+            text = extra.encode() + b" " + text
         return task or self._source, node, text
 
 
@@ -208,7 +210,7 @@ def _epoch(second: bytes, zone: bytes) -> int:
     return seconds + ahead if zone[:1] == b"-" else seconds - ahead
 
 
-def _may_begin(data: bytes) -> bool:
+def _may_start_message(data: bytes) -> bool:
     """Tells whether a message may begin with ``data``, which may be short or empty because the rest has not arrived."""
     return _STAMP.match(data) is not None or (len(data) < _STAMP_SIZE and (not data or data[:1].isdigit()))
 
@@ -220,7 +222,7 @@ def _decode(text: bytes) -> str:
 def _parse_details(attributes: bytes) -> tuple[str, str, str]:
     """Parses ``key=value,…``, both sides URL-encoded; returns (task ID, node ID, the rest as it was)."""
     task = node = ""
-    kept = []
+    extra = []
     for pair in attributes.decode("utf-8", "replace").split(","):
         key, _, value = pair.partition("=")
         key = unquote_plus(key)
@@ -229,5 +231,5 @@ def _parse_details(attributes: bytes) -> tuple[str, str, str]:
         elif key == _NODE:
             node = unquote_plus(value)
         elif not key.startswith(_SWARM):
-            kept.append(f"{key}={unquote_plus(value)}")
-    return task, node, ",".join(kept)
+            extra.append(f"{key}={unquote_plus(value)}")
+    return task, node, ",".join(extra)

@@ -34,7 +34,7 @@ _PER_NODE = (Kind.VOLUME, Kind.IMAGE)
 _COLLECTIONS = frozenset(
     ("nodes", "services", "tasks", "containers", "networks", "volumes", "images", "configs", "secrets", "exec")
 )
-_WORDS = frozenset(("json", "create", "prune", "search", "get", "load"))
+_ACTIONS = frozenset(("json", "create", "prune", "search", "get", "load"))
 
 
 def segment(text: str) -> str:
@@ -98,6 +98,6 @@ def family(path: str) -> str:
     """Returns ``path`` without query and with IDs replaced: ``/networks/{id}``, so that requests can be counted."""
     parts = path.partition("?")[0].split("/")
     for index in range(2, len(parts)):
-        if parts[index - 1] in _COLLECTIONS and parts[index] not in _WORDS:
+        if parts[index - 1] in _COLLECTIONS and parts[index] not in _ACTIONS:
             parts[index] = "{id}"
     return re.sub(r"\{id\}/.*/json\Z", "{id}/json", "/".join(parts))

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from backends.engine.limits import Deadline
-from backends.engine.threads import CREW, Crew
+from backends.engine.threads import THREAD_POOL, ThreadPool
 from backends.errors import Disconnected, TimedOut
 
 _T = TypeVar("_T")
@@ -34,9 +34,11 @@ class CallPool:
     """Queue of blocking calls, of which at most ``size`` run at once: an engine that hangs takes no more of the
     threads."""
 
-    def __init__(self, size: int = 4, crew: Crew = CREW, spared: Callable[[], float] = lambda: 0.0) -> None:
+    def __init__(
+        self, size: int = 4, threads: ThreadPool = THREAD_POOL, excluded_time: Callable[[], float] = lambda: 0.0
+    ) -> None:
         """``spared`` returns the seconds so far that count towards no limit."""
-        self._size, self._crew, self._spared = size, crew, spared
+        self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[_Job] = deque()
         self._lock = threading.Lock()
         self._working = 0
@@ -52,14 +54,14 @@ class CallPool:
             raise Disconnected("The connection to the engine has been closed.")
         loop = asyncio.get_running_loop()
         future: asyncio.Future[_T] = loop.create_future()
-        future.add_done_callback(_seen)
-        deadline = Deadline(limit, self._spared)
+        future.add_done_callback(_retrieve_exception)
+        deadline = Deadline(limit, self._excluded_time)
         with self._lock:
             self._jobs.append(_Job(function, deadline, loop, future))
-            more = self._working < self._size
-            self._working += more
-        if more:
-            self._crew.run(self._work)
+            needs_worker = self._working < self._size
+            self._working += needs_worker
+        if needs_worker:
+            self._threads.run(self._work)
         try:
             while not future.done() and (left := deadline.left + _GRACE) > 0:
                 await asyncio.wait((future,), timeout=left)
@@ -77,7 +79,7 @@ class CallPool:
         """Works off the queue on a shared thread."""
         while (job := self._next()) is not None:
             if not job.future.cancelled():
-                _do(job)
+                _run_job(job)
             del job  # an answer must not be kept alive until the next one
 
     def _next(self) -> _Job | None:
@@ -88,12 +90,12 @@ class CallPool:
             return None
 
 
-def _seen(future: asyncio.Future[Any]) -> None:
+def _retrieve_exception(future: asyncio.Future[Any]) -> None:
     if not future.cancelled():
         future.exception()  # a call that was given up must not be reported as never retrieved
 
 
-def _do(job: _Job) -> None:
+def _run_job(job: _Job) -> None:
     try:
         if (left := job.deadline.left) <= 0:
             raise TimedOut("The engine is busy with other questions.")

@@ -15,22 +15,29 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlencode
 
-from backends.engine.answers import PACKED_STREAM, Answer, is_packed, message_of, refusal, too_late
 from backends.engine.counter import Counter
-from backends.engine.front import Front
 from backends.engine.limits import Deadline
-from backends.errors import BackendError, BadAnswer, Disconnected, PermissionRefused, TimedOut, Unreachable
+from backends.engine.request_defaults import RequestDefaults
+from backends.engine.responses import (
+    COMPRESSED_STREAM,
+    EngineResponse,
+    error_message,
+    is_compressed,
+    status_error,
+    timeout_error,
+)
+from backends.errors import BackendError, BadResponse, Disconnected, PermissionRefused, TimedOut, Unreachable
 
 if TYPE_CHECKING:
     from urllib3 import BaseHTTPResponse, HTTPConnectionPool
 
 #: The SDK's URL of any unix socket.
 _BASE = "http+docker://localhost"
-_CONNECT_LIMIT = 5.0
+_CONNECT_TIMEOUT = 5.0
 _CHUNK = 1024 * 1024
 #: Idle connections kept: more than the calls of an engine that run at once. The pool is filled with blanks when it is
 #: created, which takes time for hundreds of engines.
-_CONNECTIONS = 8
+_MAX_IDLE_CONNECTIONS = 8
 
 
 @functools.cache
@@ -38,39 +45,39 @@ def _pool_class() -> Callable[[str, Counter], HTTPConnectionPool]:
     """Returns the SDK's pool, on sockets that tell slow from silent."""
     from docker.transport.unixconn import UnixHTTPConnection, UnixHTTPConnectionPool
 
-    class Connection(UnixHTTPConnection):
+    class CountingConnection(UnixHTTPConnection):
         counter: Counter
 
         def connect(self) -> None:
-            self.sock = PatientSocket(self.counter)
+            self.sock = TransferAwareSocket(self.counter)
             self.sock.settimeout(self.timeout)
             self.sock.connect(self.unix_socket)
 
-    class Pool(UnixHTTPConnectionPool):
+    class CountingConnectionPool(UnixHTTPConnectionPool):
         def __init__(self, socket_path: str, counter: Counter) -> None:
-            super().__init__(_BASE, socket_path, maxsize=_CONNECTIONS)
+            super().__init__(_BASE, socket_path, maxsize=_MAX_IDLE_CONNECTIONS)
             self._counter = counter
 
         def _new_conn(self) -> Any:
-            made = Connection(_BASE, self.socket_path)
-            made.counter = self._counter
-            return made
+            connection = CountingConnection(_BASE, self.socket_path)
+            connection.counter = self._counter
+            return connection
 
-    return Pool
+    return CountingConnectionPool
 
 
 class HttpSession:
     """HTTP session on one unix socket. Thread-safe."""
 
-    def __init__(self, socket_path: str, front: Front, counter: Counter) -> None:
+    def __init__(self, socket_path: str, defaults: RequestDefaults, counter: Counter) -> None:
         """``counter`` counts all data as it arrives."""
-        self._deadline = functools.partial(Deadline, spared=lambda: counter.arriving)
+        self._deadline = functools.partial(Deadline, excluded_time=lambda: counter.arriving)
         self._http = _pool_class()(socket_path, counter)
-        self._prefix = front.prefix
+        self._prefix = defaults.prefix
         # Streams are read uncompressed as they arrive.
-        self._headers = {**front.headers, "Accept-Encoding": "identity"}
+        self._headers = {**defaults.headers, "Accept-Encoding": "identity"}
 
-    def ask(
+    def request(
         self,
         method: str,
         path: str,
@@ -79,16 +86,18 @@ class HttpSession:
         params: Mapping[str, str] | None = None,
         body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
+    ) -> EngineResponse:
         """Sends one request and reads its whole answer within ``limit`` seconds. Raises ``BackendError``."""
         deadline = self._deadline(limit)
         what = f"{method} {path.partition('?')[0]}"
-        with _translated(what, limit), self._send(method, path, limit, params, body, headers) as response:
+        with _translate_errors(what, limit), self._send(method, path, limit, params, body, headers) as response:
             content = _read_all(response, deadline, what)
         if response.status >= 300:
-            raise refusal(response.status, message_of(content))
-        told = response.headers
-        return Answer(response.status, content, told.get("Content-Type", ""), told.get("Date", ""))
+            raise status_error(response.status, error_message(content))
+        response_headers = response.headers
+        return EngineResponse(
+            response.status, content, response_headers.get("Content-Type", ""), response_headers.get("Date", "")
+        )
 
     def stream(
         self,
@@ -101,15 +110,15 @@ class HttpSession:
     ) -> ResponseStream:
         """Opens an endless answer; its header must arrive within ``limit`` seconds. Raises ``BackendError``."""
         what = f"{method} {path.partition('?')[0]}"
-        with _translated(what, limit):
+        with _translate_errors(what, limit):
             response = self._send(method, path, limit, params, headers=headers)
             if response.status < 300:
-                if is_packed(response.headers):
-                    raise BadAnswer(PACKED_STREAM)
+                if is_compressed(response.headers):
+                    raise BadResponse(COMPRESSED_STREAM)
                 return ResponseStream(response)
             with response:
                 content = _read_all(response, self._deadline(limit), what)
-        raise refusal(response.status, message_of(content))
+        raise status_error(response.status, error_message(content))
 
     def close(self) -> None:
         """Closes idle connections."""
@@ -127,26 +136,26 @@ class HttpSession:
     ) -> BaseHTTPResponse:
         from urllib3 import Timeout
 
-        sent: dict[str, Any] = {
+        request_headers: dict[str, Any] = {
             name.title(): text.encode() for name, text in {**self._headers, **(headers or {})}.items()
         }
         if body is not None:
-            sent.setdefault("Content-Type", "application/json")
+            request_headers.setdefault("Content-Type", "application/json")
         if params:
             path += ("&" if "?" in path else "?") + urlencode(params)
         return self._http.urlopen(
             method,
             f"{self._prefix}{path}",
             body,
-            sent,
+            request_headers,
             retries=False,
             redirect=False,
-            timeout=Timeout(connect=min(limit, _CONNECT_LIMIT), read=limit),
+            timeout=Timeout(connect=min(limit, _CONNECT_TIMEOUT), read=limit),
             preload_content=False,
         )
 
 
-class PatientSocket(socket.socket):
+class TransferAwareSocket(socket.socket):
     """Unix socket whose read limit does not count the time in which answers arrive, be it on another connection: over a
     slow connection an answer waits behind the others."""
 
@@ -158,7 +167,7 @@ class PatientSocket(socket.socket):
         limit = self.gettimeout()
         if not limit:
             return super().recv_into(buffer, nbytes, flags)
-        began, deadline = time.monotonic(), Deadline(limit, lambda: self._counter.arriving)
+        started, deadline = time.monotonic(), Deadline(limit, lambda: self._counter.arriving)
         try:
             while True:
                 try:
@@ -168,7 +177,7 @@ class PatientSocket(socket.socket):
                         raise
                     self.settimeout(left)
                 else:
-                    self._counter.arrived(began, size)
+                    self._counter.arrived(started, size)
                     return size
         finally:
             self.settimeout(limit)
@@ -178,14 +187,14 @@ def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> byte
     """Reads the body with one deadline for all of it, not counting the time in which it arrives: the read limit of
     the socket starts anew with every byte."""
     parts: list[bytes] = []
-    connection, packed = _socket_of(response), is_packed(response.headers)
+    connection, compressed = _socket_of(response), is_compressed(response.headers)
     while True:
         left = deadline.left
         if left <= 0:
             raise TimedOut(f"The engine's answer to {what} took too long.")
         if connection is not None:
             connection.settimeout(left)
-        data = response.read1(_CHUNK, decode_content=packed)
+        data = response.read1(_CHUNK, decode_content=compressed)
         if not data:
             return b"".join(parts)
         parts.append(data)
@@ -194,8 +203,8 @@ def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> byte
 def _socket_of(response: BaseHTTPResponse) -> socket.socket | None:
     """Returns the socket under an answer that has not been read to its end, else ``None``."""
     reader = getattr(getattr(response, "_fp", None), "fp", None)
-    found = getattr(getattr(reader, "raw", None), "_sock", None)
-    return found if isinstance(found, socket.socket) else None
+    sock = getattr(getattr(reader, "raw", None), "_sock", None)
+    return sock if isinstance(sock, socket.socket) else None
 
 
 class ResponseStream:
@@ -222,7 +231,7 @@ class ResponseStream:
         return bytes(self._reader.read1(64 * 1024))
 
     @property
-    def watchable(self) -> bool:
+    def pollable(self) -> bool:
         """True if ``receive`` can read it without blocking."""
         return self._socket is not None and self._reader is not None
 
@@ -262,7 +271,7 @@ class ResponseStream:
 
 
 @contextlib.contextmanager
-def _translated(what: str, limit: float) -> Iterator[None]:
+def _translate_errors(what: str, limit: float) -> Iterator[None]:
     try:
         yield
     except BackendError:
@@ -278,7 +287,7 @@ def translate(error: Exception, what: str, limit: float) -> BackendError:
     timeouts = (urllib3.exceptions.TimeoutError, TimeoutError)
     chain = _chain(error)
     if any(isinstance(link, timeouts) for link in chain):
-        return too_late(what, limit, error)
+        return timeout_error(what, limit, error)
     for link in chain:
         if isinstance(link, FileNotFoundError):
             return Unreachable("The engine's socket is gone.", original=str(error))
@@ -291,15 +300,15 @@ def translate(error: Exception, what: str, limit: float) -> BackendError:
 
 def _chain(error: BaseException) -> list[BaseException]:
     """Returns the error with its causes, including those that urllib3 keeps as arguments."""
-    found: list[BaseException] = []
-    waiting: list[BaseException | None] = [error]
-    while waiting:
-        link = waiting.pop(0)
-        if link is None or link in found:
+    chain: list[BaseException] = []
+    pending: list[BaseException | None] = [error]
+    while pending:
+        link = pending.pop(0)
+        if link is None or link in chain:
             continue
-        found.append(link)
-        waiting += [link.__cause__, link.__context__]
-        waiting += [argument for argument in link.args if isinstance(argument, BaseException)]
+        chain.append(link)
+        pending += [link.__cause__, link.__context__]
+        pending += [argument for argument in link.args if isinstance(argument, BaseException)]
         reason = getattr(link, "reason", None)
-        waiting.append(reason if isinstance(reason, BaseException) else None)
-    return found
+        pending.append(reason if isinstance(reason, BaseException) else None)
+    return chain

@@ -16,14 +16,14 @@ import msgspec
 from backends.api import Json, LogLine
 from backends.engine.chunks import Chunked, LineSplitter
 from backends.engine.sdk import ResponseStream
-from backends.engine.threads import CREW, POLLER
-from backends.errors import BackendError, BadAnswer, Disconnected
+from backends.engine.threads import POLLER, THREAD_POOL
+from backends.errors import BackendError, BadResponse, Disconnected
 from backends.model import Event, EventSource
 from backends.wire import decode
 
 _T = TypeVar("_T")
 #: Maximum of items in one batch: handling them blocks the loop, and every key.
-LARGEST = 4_000
+MAX_BATCH_SIZE = 4_000
 #: Maximum bytes of log lines that wait for their reader.
 CHANNEL_BYTES = 16 * 1024 * 1024
 
@@ -85,11 +85,11 @@ class Channel(Generic[_T]):
         while True:
             with self._lock:
                 if self._items:
-                    if len(self._items) <= LARGEST:
+                    if len(self._items) <= MAX_BATCH_SIZE:
                         items = list(self._items)
                         self._items.clear()
                     else:
-                        items = [self._items.popleft() for _ in range(LARGEST)]
+                        items = [self._items.popleft() for _ in range(MAX_BATCH_SIZE)]
                     self._bytes -= _log_bytes(items)
                     skipped, self._skipped = self._skipped, 0
                     return items, skipped
@@ -124,17 +124,17 @@ class EventParser:
             return []
         try:
             return decode.events(whole, self._node_id)
-        except BadAnswer:
-            return [event for line in whole.split(b"\n") if line.strip() for event in self._one(line)]
+        except BadResponse:
+            return [event for line in whole.split(b"\n") if line.strip() for event in self._parse_line(line)]
 
     def finish(self) -> list[Event]:
         """Returns nothing: half a line is no event."""
         return []
 
-    def _one(self, line: bytes) -> list[Event]:
+    def _parse_line(self, line: bytes) -> list[Event]:
         try:
             return decode.events(line, self._node_id)
-        except BadAnswer:
+        except BadResponse:
             now = self._clock()
             return [
                 Event(
@@ -160,7 +160,7 @@ class SampleParser:
         try:
             return [msgspec.json.decode(line) for line in whole.split(b"\n") if line.strip()]
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-            raise BadAnswer("The engine sent a line that is not JSON.", original=str(error)) from error
+            raise BadResponse("The engine sent a line that is not JSON.", original=str(error)) from error
 
     def finish(self) -> list[Json]:
         """Returns nothing: half a line is no sample."""
@@ -170,43 +170,43 @@ class SampleParser:
 _B = TypeVar("_B")
 _P = TypeVar("_P", covariant=True)
 #: Maximum seconds to wait for a stream's thread, which ends within milliseconds once its socket is shut down.
-_PARTING = 1.0
+_JOIN_TIMEOUT = 1.0
 #: Minimum seconds between two batches: a thousand pieces a second need not wake their reader a hundred times.
-GATHER = 0.03
+BATCH_INTERVAL = 0.03
 #: Seconds between two reads of events that never stop: waking for each costs more than decoding it.
-REST = 0.05
+READ_INTERVAL = 0.05
 #: The same after so many bytes in one go.
-FLOOD_REST, _FLOOD_BYTES = 0.2, 20_000
+FLOOD_READ_INTERVAL, _FLOOD_BYTES = 0.2, 20_000
 #: Seconds of such rests that are skipped first, so that a short burst is read at once.
-_EAGER = 1.5
+_BURST_ALLOWANCE = 1.5
 #: Bytes that may have filled a socket (on Linux it holds 33 kB at least), and the seconds in which the engine
 #: then sends what it held back.
-_FULL, _REFILL = 24_000 if sys.platform == "linux" else 8_000, 0.004
+_FULL_BUFFER_BYTES, _REFILL_DELAY = 24_000 if sys.platform == "linux" else 8_000, 0.004
 #: Bytes after which other streams get their turn.
-_TURN = 256_000
+_MAX_BYTES_PER_TURN = 256_000
 #: Maximum of waiting events: at a thousand a second, 20 s without a reader.
 EVENT_CAPACITY = 20_000
 LOG_CAPACITY = 50_000
 STATS_CAPACITY = 60
 
 
-class Rest:
+class ReadThrottle:
     """Pace at which an event stream is read. It never rests while the engine may be waiting for room: an engine drops
     the events of a reader that falls behind."""
 
     def __init__(self) -> None:
         self.until = 0.0
         """Time before which the stream is not read again."""
-        self._owed, self._size = 0.0, 0
+        self._next_read, self._size = 0.0, 0
 
-    def after(self, size: int, now: float) -> None:
+    def record_read(self, size: int, now: float) -> None:
         """Notes that ``size`` bytes were there, and have been read."""
         self._size += size
-        if size >= _FULL:
-            self.until = now + _REFILL
+        if size >= _FULL_BUFFER_BYTES:
+            self.until = now + _REFILL_DELAY
         else:
-            self.until = self._owed = max(self._owed, now - _EAGER) + (
-                FLOOD_REST if self._size >= _FLOOD_BYTES else REST
+            self.until = self._next_read = max(self._next_read, now - _BURST_ALLOWANCE) + (
+                FLOOD_READ_INTERVAL if self._size >= _FLOOD_BYTES else READ_INTERVAL
             )
             self._size = 0
 
@@ -222,7 +222,7 @@ class Parser(Protocol[_P]):
         """Returns the remaining items when the body has ended on purpose."""
 
 
-class Opened(Protocol):
+class StreamOpener(Protocol):
     """Opens an answer that does not end soon, as ``HttpSession.stream`` does."""
 
     def __call__(self, path: str, *, limit: float, params: Mapping[str, str]) -> ResponseStream: ...
@@ -233,7 +233,7 @@ class Reader(Generic[_T]):
 
     def __init__(
         self,
-        opened: Opened,
+        opener: StreamOpener,
         path: str,
         params: Mapping[str, str],
         parser: Parser[_T],
@@ -244,7 +244,7 @@ class Reader(Generic[_T]):
         endless: bool,
         count: Callable[[int], None],
     ) -> None:
-        self._open, self._path, self._params = opened, path, params
+        self._open, self._path, self._params = opener, path, params
         self._parser, self._channel = parser, channel
         self._what, self._limit, self._endless, self._count = what, limit, endless, count
         self._loop = asyncio.get_running_loop()
@@ -256,11 +256,11 @@ class Reader(Generic[_T]):
         self._left: int | None = None
         self._error: BaseException | None = None
         self._stopping = False
-        self._rest = Rest()
+        self._throttle = ReadThrottle()
 
     async def open(self) -> None:
         """Starts the thread; returns once the engine has accepted. Raises its refusal."""
-        CREW.run(self._run)
+        THREAD_POOL.run(self._run)
         await self._opened
 
     def stop(self, error: BackendError | None = None) -> None:
@@ -272,10 +272,10 @@ class Reader(Generic[_T]):
                 response.shutdown()
         self._channel.end(error)
 
-    async def parted(self) -> None:
+    async def join(self) -> None:
         """Waits briefly for the thread's end."""
         try:
-            async with asyncio.timeout(_PARTING):
+            async with asyncio.timeout(_JOIN_TIMEOUT):
                 await self._done.wait()
         except TimeoutError:
             pass
@@ -284,7 +284,7 @@ class Reader(Generic[_T]):
         try:
             response = self._open(self._path, limit=self._limit, params=self._params)
         except BaseException as refused:
-            self._tell(self._refuse, refused)
+            self._call_in_loop(self._refuse, refused)
             return
         self._chunks = Chunked() if response.chunked else None
         self._left = response.length
@@ -292,49 +292,49 @@ class Reader(Generic[_T]):
             self._response = response
             stopping = self._stopping
         if stopping:
-            self._part(None)
+            self._close(None)
             return
-        if self._endless and response.watchable:
+        if self._endless and response.pollable:
             response.unblock()
             POLLER.add(self)
-            self._tell(self._accept)
+            self._call_in_loop(self._accept)
             return
-        self._tell(self._accept)
-        self._part(self._failure(lambda: self._read(response)))
+        self._call_in_loop(self._accept)
+        self._close(self._catch_error(lambda: self._read(response)))
 
     def fileno(self) -> int:
         """Implements ``PolledStream``."""
         response = self._response
         return response.fileno() if response is not None else -1
 
-    def readable(self) -> bool:
+    def on_readable(self) -> bool:
         response = self._response
         if response is None:
             return False
 
-        def take() -> bool:
+        def drain() -> bool:
             size = 0
-            while size < _TURN:
+            while size < _MAX_BYTES_PER_TURN:
                 data = response.receive()
                 if data is None:
                     break
-                if not self._take(data):
+                if not self._handle_data(data):
                     return False
                 size += len(data)
-            self._rest.after(size, time.monotonic())
+            self._throttle.record_read(size, time.monotonic())
             return True
 
         # The rests of all streams pass at the same time: together they hold up another one no longer than one does.
-        if not self._stopping and (rest := self._rest.until - time.monotonic()) > 0:
-            time.sleep(rest)
-        going: list[bool] = []
-        self._error = self._failure(lambda: going.append(take()))
-        return self._error is None and going == [True]
+        if not self._stopping and (pause := self._throttle.until - time.monotonic()) > 0:
+            time.sleep(pause)
+        keep_reading: list[bool] = []
+        self._error = self._catch_error(lambda: keep_reading.append(drain()))
+        return self._error is None and keep_reading == [True]
 
-    def unwatched(self) -> None:
-        self._part(self._error)
+    def on_unregistered(self) -> None:
+        self._close(self._error)
 
-    def _failure(self, work: Callable[[], object]) -> BaseException | None:
+    def _catch_error(self, work: Callable[[], object]) -> BaseException | None:
         """Runs ``work`` and returns its error in words, if any."""
         try:
             work()
@@ -346,22 +346,22 @@ class Reader(Generic[_T]):
             return Disconnected(f"The connection was lost while reading the {self._what}.", original=str(unknown))
         return None
 
-    def _part(self, error: BaseException | None) -> None:
+    def _close(self, error: BaseException | None) -> None:
         with self._lock:
             response, self._response = self._response, None
             # After this, stop() must not touch the descriptor, which may be another's.
             if response is not None:
                 response.close()
         self._channel.end(error)
-        self._tell(self._done.set)
+        self._call_in_loop(self._done.set)
 
     def _read(self, response: ResponseStream) -> None:
         """Reads to the end; raises ``Disconnected`` for an unexpected one."""
-        going = self._finish() if self._left == 0 else True
-        while going:
-            going = self._take(response.read())
+        keep_reading = self._finish() if self._left == 0 else True
+        while keep_reading:
+            keep_reading = self._handle_data(response.read())
 
-    def _take(self, data: bytes) -> bool:
+    def _handle_data(self, data: bytes) -> bool:
         """Handles read bytes, ``b""`` at the connection's end; returns whether there is more to come. Raises
         ``Disconnected`` for an unexpected end."""
         if self._stopping:
@@ -388,7 +388,7 @@ class Reader(Generic[_T]):
             raise Disconnected(f"The engine ended the {self._what}.")
         return False
 
-    def _tell(self, callback: Callable[..., object], *arguments: object) -> None:
+    def _call_in_loop(self, callback: Callable[..., object], *arguments: object) -> None:
         try:
             self._loop.call_soon_threadsafe(callback, *arguments)
         except RuntimeError:
@@ -420,8 +420,8 @@ class Batches(Generic[_T, _B]):
         wait = self._not_before - self._loop.time()
         if wait > 0:
             await asyncio.sleep(wait)
-        found = await self._channel.get()
-        if found is None:
+        batch = await self._channel.get()
+        if batch is None:
             raise StopAsyncIteration
-        self._not_before = self._loop.time() + GATHER
-        return self._shape(*found)
+        self._not_before = self._loop.time() + BATCH_INTERVAL
+        return self._shape(*batch)

@@ -16,49 +16,49 @@ from typing import Protocol
 
 Work = Callable[[], None]
 #: Seconds that an idle thread waits for more work before it ends.
-IDLE = 5.0
+IDLE_TIMEOUT = 5.0
 
 
-class Crew:
+class ThreadPool:
     """Pool of as many threads as there is work at once: no work waits for other work, and its callers limit its
     amount."""
 
-    def __init__(self, name: str = "engine", idle: float = IDLE) -> None:
-        self._name, self._idle_for = name, idle
+    def __init__(self, name: str = "engine", idle: float = IDLE_TIMEOUT) -> None:
+        self._name, self._idle_timeout = name, idle
         self._idle: list[queue.SimpleQueue[Work]] = []
         self._lock = threading.Lock()
-        self._made = 0
+        self._created = 0
 
     def run(self, work: Work) -> None:
         """Runs ``work``, which must not raise, on an idle or a new thread."""
         with self._lock:
-            hand = self._idle.pop() if self._idle else None
-            self._made += hand is None
-            number = self._made
-        if hand is not None:
-            hand.put(work)
+            inbox = self._idle.pop() if self._idle else None
+            self._created += inbox is None
+            number = self._created
+        if inbox is not None:
+            inbox.put(work)
             return
         threading.Thread(target=self._work, args=(work,), name=f"{self._name}-{number}", daemon=True).start()
 
     def _work(self, work: Work) -> None:
-        hand: queue.SimpleQueue[Work] = queue.SimpleQueue()
+        inbox: queue.SimpleQueue[Work] = queue.SimpleQueue()
         while True:
             work()
             del work  # an idle thread must not keep its last work's objects alive
             with self._lock:
-                self._idle.append(hand)
+                self._idle.append(inbox)
             try:
-                work = hand.get(timeout=self._idle_for)
+                work = inbox.get(timeout=self._idle_timeout)
             except queue.Empty:
                 with self._lock:
-                    if hand in self._idle:
-                        self._idle.remove(hand)
+                    if inbox in self._idle:
+                        self._idle.remove(inbox)
                         return
-                work = hand.get()  # work arrived just now
+                work = inbox.get()  # work arrived just now
 
 
 #: Shared by the process.
-CREW = Crew()
+THREAD_POOL = ThreadPool()
 
 
 class PolledStream(Protocol):
@@ -67,10 +67,10 @@ class PolledStream(Protocol):
     def fileno(self) -> int:
         """Returns the descriptor."""
 
-    def readable(self) -> bool:
+    def on_readable(self) -> bool:
         """Reads the available bytes; returns whether to keep polling. Must not raise."""
 
-    def unwatched(self) -> None:
+    def on_unregistered(self) -> None:
         """Notes that polling has ended, and the descriptor may be closed. Must not raise."""
 
 
@@ -80,34 +80,34 @@ class StreamPoller:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._new: list[PolledStream] = []
-        self._bell: socket.socket | None = None
+        self._wake_writer: socket.socket | None = None
 
     def add(self, stream: PolledStream) -> None:
         """Reads a stream from now on; thread-safe."""
         with self._lock:
             self._new.append(stream)
-            if self._bell is not None:
+            if self._wake_writer is not None:
                 with contextlib.suppress(BlockingIOError):  # it has enough wake-ups waiting
-                    self._bell.send(b"x")
+                    self._wake_writer.send(b"x")
                 return
-            self._bell, heard = socket.socketpair()
-            self._bell.setblocking(False)
-            heard.setblocking(False)
-            threading.Thread(target=self._run, args=(heard,), name="events", daemon=True).start()
+            self._wake_writer, wake_reader = socket.socketpair()
+            self._wake_writer.setblocking(False)
+            wake_reader.setblocking(False)
+            threading.Thread(target=self._run, args=(wake_reader,), name="events", daemon=True).start()
 
-    def _run(self, heard: socket.socket) -> None:
-        with heard, selectors.DefaultSelector() as selector:
-            selector.register(heard, selectors.EVENT_READ)
-            while self._take_new(selector):
+    def _run(self, wake_reader: socket.socket) -> None:
+        with wake_reader, selectors.DefaultSelector() as selector:
+            selector.register(wake_reader, selectors.EVENT_READ)
+            while self._register_new(selector):
                 for key, _ in selector.select():
                     if key.data is None:
                         with contextlib.suppress(BlockingIOError):
-                            heard.recv(4096)
+                            wake_reader.recv(4096)
                     elif not key.data.readable():
                         selector.unregister(key.fd)
-                        key.data.unwatched()
+                        key.data.on_unregistered()
 
-    def _take_new(self, selector: selectors.BaseSelector) -> bool:
+    def _register_new(self, selector: selectors.BaseSelector) -> bool:
         """Registers new streams; returns whether any stream is left."""
         while True:
             with self._lock:
@@ -115,16 +115,16 @@ class StreamPoller:
                 if not new:
                     if len(selector.get_map()) > 1:
                         return True
-                    assert self._bell is not None
-                    self._bell.close()
-                    self._bell = None
+                    assert self._wake_writer is not None
+                    self._wake_writer.close()
+                    self._wake_writer = None
                     return False
             for stream in new:
                 # Bytes that came together with the answer's head are read already: the selector would not report them.
-                if stream.readable():
+                if stream.on_readable():
                     selector.register(stream.fileno(), selectors.EVENT_READ, stream)
                 else:
-                    stream.unwatched()
+                    stream.on_unregistered()
 
 
 #: Shared by the process.

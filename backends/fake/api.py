@@ -11,7 +11,7 @@ from backends.fake.http import HttpError, HttpRequest, Reply
 from backends.fake.make.node import LOCKED, NO_LEADER, NOT_IN_SWARM, NOT_MANAGER
 from backends.fake.swarm.orchestrator import Orchestrator
 from backends.fake.swarm.rollout import Rollouts
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 
 @dataclass(eq=False)
@@ -24,7 +24,7 @@ class Flood:
 
 
 @dataclass(eq=False)
-class Counters:
+class RequestCounters:
     """Requests by path, with ``{id}`` in the place of names, and the bytes of their answers."""
 
     requests: dict[str, int] = field(default_factory=dict)
@@ -34,7 +34,7 @@ class Counters:
     def total(self) -> int:
         return sum(self.requests.values())
 
-    def note(self, path: str, size: int = 0, *, request: bool = False) -> None:
+    def record(self, path: str, size: int = 0, *, request: bool = False) -> None:
         """Counts one request, or ``size`` more bytes of its answer."""
         if request:
             self.requests[path] = self.requests.get(path, 0) + 1
@@ -50,15 +50,15 @@ class Api:
     """Environment of the handlers."""
 
     world: World
-    host: Host
+    host: FakeHost
     orchestrator: Orchestrator
     rollouts: Rollouts
-    guest: Callable[[str, str], Awaitable[str]]
+    start_standalone: Callable[[str, str], Awaitable[str]]
     """Starts the engine of a machine outside of the swarm, by name and address; returns the path of its socket."""
     flood: Flood = field(default_factory=Flood)
-    counters: Counters = field(default_factory=Counters)
+    counters: RequestCounters = field(default_factory=RequestCounters)
 
-    def need_manager(self) -> None:
+    def require_manager(self) -> None:
         """Raises ``HttpError`` 503 or 500 where this engine cannot speak for a swarm."""
         node = self.world.nodes.get(self.host.node_id)
         if self.host.info.get("Swarm", {}).get("LocalNodeState") == "locked":
@@ -92,7 +92,7 @@ def _bound(
 ) -> Callable[[Api], Awaitable[Reply]]:
     async def call(api: Api) -> Reply:
         if manager:
-            api.need_manager()
+            api.require_manager()
         result = handler(api, request, *groups)
         reply: Reply = await result if isinstance(result, Awaitable) else result
         return reply
@@ -102,12 +102,12 @@ def _bound(
 
 def resolve(request: HttpRequest) -> tuple[str, Callable[[Api], Awaitable[Reply]]]:
     """Returns the path by which a request is counted, and its handler; raises ``HttpError`` 404 or 405."""
-    known = False
+    path_exists = False
     for method, pattern, path, handler, manager in _ROUTES:
-        found = pattern.match(request.path)
-        if not found:
+        match = pattern.match(request.path)
+        if not match:
             continue
-        known = True
+        path_exists = True
         if method == request.method or (method == "GET" and request.method == "HEAD"):
-            return path, _bound(handler, request, found.groups(), manager)
-    raise HttpError(405 if known else 404, "page not found")
+            return path, _bound(handler, request, match.groups(), manager)
+    raise HttpError(405 if path_exists else 404, "page not found")

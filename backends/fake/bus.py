@@ -37,14 +37,14 @@ class Bus:
     """Event stream of one engine."""
 
     def __init__(self) -> None:
-        self.ring: deque[Obj] = deque(maxlen=REPLAY)
+        self.buffer: deque[Obj] = deque(maxlen=REPLAY)
         self._listeners: list[Subscription] = []
         self.taps: list[Callable[[Obj], None]] = []
         """Called with every event at once; for tests and scripts."""
 
     def publish(self, event: Obj) -> None:
         """Sends an event to all listeners, and remembers it for replay."""
-        self.ring.append(event)
+        self.buffer.append(event)
         for listener in self._listeners:
             listener.push(event)
         for tap in self.taps:
@@ -52,7 +52,7 @@ class Bus:
 
     def replay(self, since_nano: int) -> list[Obj]:
         """Returns the remembered events from ``since_nano`` on, that moment included, as the real engine does."""
-        return [e for e in self.ring if e["timeNano"] >= since_nano]
+        return [e for e in self.buffer if e["timeNano"] >= since_nano]
 
     def subscribe(self) -> Subscription:
         subscription = Subscription()

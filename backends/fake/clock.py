@@ -12,14 +12,14 @@ from dataclasses import dataclass
 
 _LOG = logging.getLogger(__name__)
 #: Time on the screens of the design: 24 November 2026, 14:32:07 UTC.
-DESIGN_MOMENT = 1795530727.5
+FIXED_TIME = 1795530727.5
 
 
 @dataclass
 class FixedClock:
     """Clock that stands still until it is advanced: for screenshots and tests. Call it like ``time.time``."""
 
-    at: float = DESIGN_MOMENT
+    at: float = FIXED_TIME
 
     def __call__(self) -> float:
         return self.at
@@ -48,9 +48,9 @@ class Schedule:
 
     def advance(self, seconds: float) -> None:
         """Advances the time, and runs the steps that become due, in order."""
-        self._walk_to(self.now + seconds)
+        self._run_until(self.now + seconds)
 
-    def _walk_to(self, until: float) -> None:
+    def _run_until(self, until: float) -> None:
         while self._heap and self._heap[0][0] <= until:
             due, _, step = heapq.heappop(self._heap)
             self.now = max(self.now, due)
@@ -65,7 +65,7 @@ class Schedule:
         try:
             while True:
                 try:
-                    self._walk_to(loop.time() - offset)
+                    self._run_until(loop.time() - offset)
                 except Exception:
                     # a failing step must not end the simulation; ``advance`` lets tests see it
                     _LOG.exception("a step of the simulation failed")

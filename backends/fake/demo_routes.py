@@ -7,12 +7,12 @@ from ipaddress import ip_network
 
 from backends.api import Cluster
 from backends.routes import KnownRoutes, NodeRoutes, machine_of
-from backends.routes_text import Interface, RouteLine, Told
+from backends.routes_text import HostInterface, RouteLine, RouteTable
 
 #: Interfaces of the demo's machines beside their common network: (node or empty for all, interface, subnet).
-_MORE = (("manager-1", "vpn0", "192.168.40.0/22"), ("", "eth0.120", "10.20.120.0/24"))
+_EXTRA_INTERFACES = (("manager-1", "vpn0", "192.168.40.0/22"), ("", "eth0.120", "10.20.120.0/24"))
 #: Prefix length of their addresses.
-_LENGTH = 16
+_PREFIX_LENGTH = 16
 
 
 class DemoRoutes:
@@ -22,7 +22,7 @@ class DemoRoutes:
         self._cluster = cluster
 
     @property
-    def seen(self) -> KnownRoutes:
+    def cached(self) -> KnownRoutes:
         snapshot = self._cluster.snapshot
         nodes = sorted(snapshot.nodes.values(), key=lambda node: (node.id != snapshot.node_id, node.name))
         machines = tuple(_machine(n.id, n.name, n.address) for n in nodes if n.state != "down")
@@ -31,18 +31,18 @@ class DemoRoutes:
             machines = (_machine("", snapshot.engine.name, "10.20.0.11"),)
         return KnownRoutes(machines, missing, time.time())
 
-    async def look(self, *, anew: bool = False) -> KnownRoutes:
-        return self.seen
+    async def fetch(self, *, force: bool = False) -> KnownRoutes:
+        return self.cached
 
 
 def _machine(node_id: str, name: str, address: str) -> NodeRoutes:
     routes, interfaces = [], []
     if address and ":" not in address:
-        subnet = ip_network(f"{address}/{_LENGTH}", strict=False)
+        subnet = ip_network(f"{address}/{_PREFIX_LENGTH}", strict=False)
         routes.append(RouteLine(str(subnet), "eth0"))
-        interfaces.append(Interface("eth0", (f"{address}/{_LENGTH}",), 1500))
-    for node, interface, text in _MORE:
+        interfaces.append(HostInterface("eth0", (f"{address}/{_PREFIX_LENGTH}",), 1500))
+    for node, interface, text in _EXTRA_INTERFACES:
         if node in ("", name):
             routes.append(RouteLine(text, interface))
-            interfaces.append(Interface(interface, (), 1500))
-    return machine_of(node_id, name, Told(tuple(routes), tuple(interfaces), "eth0"))
+            interfaces.append(HostInterface(interface, (), 1500))
+    return machine_of(node_id, name, RouteTable(tuple(routes), tuple(interfaces), "eth0"))

@@ -32,7 +32,7 @@ def mac(address: str) -> str:
     return "02:42:" + ":".join(f"{int(part):02x}" for part in address.partition("/")[0].split("."))
 
 
-def moment(text: str, now: float) -> float | None:
+def parse_time(text: str, now: float) -> float | None:
     """Parses seconds with fraction, RFC 3339, or a span before now (``10m``) into seconds since the epoch."""
     if not text or text == "0":
         return None
@@ -46,28 +46,28 @@ def moment(text: str, now: float) -> float | None:
     return rfc3339.parse(text)
 
 
-def nano(text: str, now: float) -> int | None:
+def parse_time_ns(text: str, now: float) -> int | None:
     """Parses the same into nanoseconds, all nine digits kept."""
     whole, _, fraction = text.partition(".")
     if whole.isdigit() and (fraction.isdigit() or not fraction):
         return int(whole) * 1_000_000_000 + int((fraction + "000000000")[:9]) or None
-    at = moment(text, now)
+    at = parse_time(text, now)
     return None if at is None else int(at * 1e9)
 
 
-def meaning(value: object) -> object:
+def strip_empty(value: object) -> object:
     """Returns ``value`` without empty, zero or false parts, at any depth."""
     if isinstance(value, dict):
-        pairs = ((key, meaning(part)) for key, part in value.items())
+        pairs = ((key, strip_empty(part)) for key, part in value.items())
         return {key: part for key, part in pairs if part}
     if isinstance(value, list):
-        return [meaning(part) for part in value]
+        return [strip_empty(part) for part in value]
     return value or None
 
 
-def same(one: object, other: object) -> bool:
+def equivalent(first: object, second: object) -> bool:
     """Tells whether a task created from one of these task templates can stay for the other."""
-    return one == other or meaning(one) == meaning(other)
+    return first == second or strip_empty(first) == strip_empty(second)
 
 
 def encode(value: object) -> bytes:

@@ -4,36 +4,36 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from backends.fake.engine_json import Obj, same
+from backends.fake.engine_json import Obj, equivalent
 from backends.fake.http import HttpError
-from backends.fake.world import Host, World, swarm_name
+from backends.fake.world import FakeHost, World, swarm_name
 
 Filters = Mapping[str, list[str]]
 Test = Callable[[Obj, str], bool]
 
 
-def label(labels: Mapping[str, str] | None, wanted: str) -> bool:
+def label(labels: Mapping[str, str] | None, selector: str) -> bool:
     """Tells whether labels have ``key`` or ``key=value``."""
-    key, equals, value = wanted.partition("=")
-    found = (labels or {}).get(key)
-    return found is not None and (not equals or found == value)
+    key, equals, value = selector.partition("=")
+    actual = (labels or {}).get(key)
+    return actual is not None and (not equals or actual == value)
 
 
-def _head(text: str, wanted: str) -> bool:
-    return text.startswith(wanted)
+def _has_prefix(text: str, prefix: str) -> bool:
+    return text.startswith(prefix)
 
 
-def matcher(given: Filters, tests: Mapping[str, Test]) -> Callable[[Obj], bool]:
+def matcher(filters: Filters, tests: Mapping[str, Test]) -> Callable[[Obj], bool]:
     """Returns a test for all of ``given``; raises ``HttpError`` 400 for a filter that this listing lacks."""
-    for key in given:
+    for key in filters:
         if key not in tests:
             raise HttpError(400, f"invalid filter '{key}'")
 
-    def matches(thing: Obj) -> bool:
+    def matches(obj: Obj) -> bool:
         # all of several labels must match; for any other key one of the values is enough
         return all(
-            (all if key == "label" else any)(tests[key](thing, value) for value in values)
-            for key, values in given.items()
+            (all if key == "label" else any)(tests[key](obj, value) for value in values)
+            for key, values in filters.items()
             if values
         )
 
@@ -49,8 +49,8 @@ def service_tests(world: World) -> dict[str, Test]:
         "global-job": "GlobalJob",
     }
     return {
-        "id": lambda s, v: _head(s["ID"], v),
-        "name": lambda s, v: _head(s["Spec"]["Name"], v),
+        "id": lambda s, v: _has_prefix(s["ID"], v),
+        "name": lambda s, v: _has_prefix(s["Spec"]["Name"], v),
         "label": lambda s, v: label(s["Spec"]["Labels"], v),
         "mode": lambda s, v: modes.get(v, "") in s["Spec"]["Mode"],
         "runtime": lambda s, v: v == "container",
@@ -60,8 +60,8 @@ def service_tests(world: World) -> dict[str, Test]:
 def task_tests(world: World) -> dict[str, Test]:
     """Returns the tests of ``GET /tasks``; services and nodes by ID."""
     return {
-        "id": lambda t, v: _head(t["ID"], v),
-        "name": lambda t, v: _head(_task_label(world, t), v),
+        "id": lambda t, v: _has_prefix(t["ID"], v),
+        "name": lambda t, v: _has_prefix(_task_label(world, t), v),
         "service": lambda t, v: t.get("ServiceID") == v,
         "node": lambda t, v: t.get("NodeID") == v,
         "desired-state": lambda t, v: t["DesiredState"] == v,
@@ -74,7 +74,7 @@ def task_tests(world: World) -> dict[str, Test]:
 def up_to_date(world: World, task: Obj) -> bool:
     """Tells whether a task runs its service's present spec."""
     service = world.services.get(task.get("ServiceID", ""))
-    return service is not None and same(service["Spec"]["TaskTemplate"], task["Spec"])
+    return service is not None and equivalent(service["Spec"]["TaskTemplate"], task["Spec"])
 
 
 def _task_label(world: World, task: Obj) -> str:
@@ -82,14 +82,16 @@ def _task_label(world: World, task: Obj) -> str:
     return f"{service['Spec']['Name']}.{task.get('Slot', '')}" if service else ""
 
 
-def container_tests(world: World, host: Host) -> dict[str, Test]:
+def container_tests(world: World, host: FakeHost) -> dict[str, Test]:
     """Returns the tests of ``GET /containers/json``."""
 
-    def on_network(box: Obj, ref: str) -> bool:
-        return any(n == ref or e["NetworkID"].startswith(ref) for n, e in box["NetworkSettings"]["Networks"].items())
+    def on_network(container: Obj, ref: str) -> bool:
+        return any(
+            n == ref or e["NetworkID"].startswith(ref) for n, e in container["NetworkSettings"]["Networks"].items()
+        )
 
     return {
-        "id": lambda c, v: _head(c["Id"], v),
+        "id": lambda c, v: _has_prefix(c["Id"], v),
         "name": lambda c, v: v.removeprefix("/") in c["Name"],
         "label": lambda c, v: label(c["Config"]["Labels"], v),
         "status": lambda c, v: c["State"]["Status"] == v,
@@ -105,7 +107,7 @@ def network_tests() -> dict[str, Test]:
     """Returns the tests of ``GET /networks``."""
     builtin = ("bridge", "host", "none", "ingress", "docker_gwbridge")
     return {
-        "id": lambda n, v: _head(n["Id"], v),
+        "id": lambda n, v: _has_prefix(n["Id"], v),
         "name": lambda n, v: v in n["Name"],
         "driver": lambda n, v: n["Driver"] == v,
         "scope": lambda n, v: n["Scope"] == v,
@@ -117,8 +119,8 @@ def network_tests() -> dict[str, Test]:
 def stored_tests(kind: str) -> dict[str, Test]:
     """Returns the tests of ``GET /nodes``, ``/configs`` and ``/secrets``."""
     tests: dict[str, Test] = {
-        "id": lambda o, v: _head(o["ID"], v),
-        "name": lambda o, v: _head(swarm_name(kind, o), v),
+        "id": lambda o, v: _has_prefix(o["ID"], v),
+        "name": lambda o, v: _has_prefix(swarm_name(kind, o), v),
         "label": lambda o, v: label(o["Spec"].get("Labels"), v),
         "names": lambda o, v: swarm_name(kind, o) == v,
     }
@@ -131,7 +133,7 @@ def stored_tests(kind: str) -> dict[str, Test]:
     return tests
 
 
-def event_matches(given: Filters, event: Obj) -> bool:
+def event_matches(filters: Filters, event: Obj) -> bool:
     """Returns the tests of ``GET /events``."""
     actor = event["Actor"]
     attributes = actor["Attributes"]
@@ -139,7 +141,7 @@ def event_matches(given: Filters, event: Obj) -> bool:
     def named(value: str) -> bool:
         return bool(actor["ID"].startswith(value) or attributes.get("name") == value)
 
-    for key, values in given.items():
+    for key, values in filters.items():
         if not values:
             continue
         if key == "type":

@@ -45,8 +45,8 @@ class HttpRequest:
         if not text:
             return {}
         try:
-            given = json.loads(text)
-            return {key: [str(v) for v in values] for key, values in given.items()}
+            decoded = json.loads(text)
+            return {key: [str(v) for v in values] for key, values in decoded.items()}
         except (ValueError, AttributeError, TypeError) as error:
             raise HttpError(400, f"invalid filter: {error}") from error
 
@@ -87,7 +87,7 @@ class Hijack:
 Reply = HttpResponse | Stream | Hijack
 
 
-def answer(value: object, status: int = 200) -> HttpResponse:
+def json_response(value: object, status: int = 200) -> HttpResponse:
     """Returns ``value`` as JSON, with the newline that Go's encoder adds."""
     return HttpResponse(status, json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode() + b"\n")
 

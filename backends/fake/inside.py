@@ -12,25 +12,25 @@ from dataclasses import dataclass, field
 from ipaddress import ip_interface
 from typing import TYPE_CHECKING, TypeVar
 
-from backends.fake.ends import End, ends
+from backends.fake.endpoints import FakeEndpoint, endpoint_index
 from backends.fake.engine_json import Obj, encode, mac
 from backends.fake.kernel import (
     LOOPBACK,
     MESH,
-    Card,
-    answers_at,
-    cards,
+    Nic,
+    endpoint_at,
+    interfaces_of,
     is_open,
     listeners,
     mtu_of,
     process_of,
+    route_to,
     rules,
-    way,
 )
-from backends.fake.network_faults import WHOLE, arrives, carried, told, way_between
-from backends.fake.packets import packed
+from backends.fake.network_faults import DELIVERED, apply_faults, arrives, delivery_stages, overlay_stages
+from backends.fake.packets import encode_capture
 from backends.fake.sockets import OUTSIDE, OUTSIDE_NAME, connections
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 from backends.wire import rfc3339
 
 if TYPE_CHECKING:
@@ -40,18 +40,18 @@ if TYPE_CHECKING:
 _LOG = logging.getLogger(__name__)
 _T = TypeVar("_T")
 #: Part of the time that a silent address really takes.
-_HASTE = 0.25
-_DOCKERS = "127.0.0.11"
+_TIME_SCALE = 0.25
+_DOCKER_DNS = "127.0.0.11"
 _CONNECTING, _CLOSED = 2, 6
 _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 
 
 @dataclass(eq=False)
-class Ear:
+class Sniffer:
     """One who hears the packets of overlays at a node; with ``marks`` so many marked ones instead."""
 
     marks: int = 0
-    heard: Counter[tuple[str, str, str, str]] = field(default_factory=Counter)
+    captured: Counter[tuple[str, str, str, str]] = field(default_factory=Counter)
     last: float = 0.0
     """When something was sent from or to there; 0 for never."""
 
@@ -63,75 +63,77 @@ class FakeInside:
 
     def __init__(self, server: ThreadedFakeServer, node_id: str) -> None:
         self._server, self._node_id = server, node_id
-        self._answers: asyncio.Queue[bytes] = asyncio.Queue()
-        self._answers.put_nowait(b'{"hello":0,"python":"3.11","sudo":false}\n')
+        self._responses: asyncio.Queue[bytes] = asyncio.Queue()
+        self._responses.put_nowait(b'{"hello":0,"python":"3.11","sudo":false}\n')
         self._work: set[asyncio.Task[None]] = set()
         self._held: dict[str, float] = {}
 
     async def read(self) -> bytes:
-        return await self._answers.get()
+        return await self._responses.get()
 
     async def write(self, data: bytes) -> None:
         """Takes questions; the program itself, which comes first, is not run."""
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
-                task = asyncio.create_task(self._answer(json.loads(line)))
+                task = asyncio.create_task(self._respond(json.loads(line)))
                 self._work.add(task)
                 task.add_done_callback(self._work.discard)
 
-    async def _answer(self, asked: Obj) -> None:
+    async def _respond(self, request: Obj) -> None:
         try:
-            found = await self._find(asked)
+            response = await self._dispatch(request)
         except RuntimeError:
-            self._answers.put_nowait(b"")  # the demo has ended
+            self._responses.put_nowait(b"")  # the demo has ended
         else:
-            self._answers.put_nowait(encode({**found, "id": asked["id"]}) + b"\n")
+            self._responses.put_nowait(encode({**response, "id": request["id"]}) + b"\n")
 
-    async def _find(self, asked: Obj) -> Obj:
-        if asked["do"] == "hear":
-            return await self._hear(asked)
-        if asked["do"] == "capture":
-            return await self._capture(asked)
-        if asked["do"] == "hold":
-            self._held[asked["name"]] = time.monotonic() + asked["seconds"]
+    async def _dispatch(self, request: Obj) -> Obj:
+        if request["do"] == "hear":
+            return await self._sniff(request)
+        if request["do"] == "capture":
+            return await self._capture(request)
+        if request["do"] == "hold":
+            self._held[request["name"]] = time.monotonic() + request["seconds"]
             return {}
-        found = await self._ask(lambda server: answer(server.world, self._node_id, asked))
-        await asyncio.sleep(found.pop("takes", 0.0) * _HASTE)
-        return found
+        response = await self._call_server(lambda server: handle_request(server.world, self._node_id, request))
+        await asyncio.sleep(response.pop("takes", 0.0) * _TIME_SCALE)
+        return response
 
-    async def _hear(self, asked: Obj) -> Obj:
+    async def _sniff(self, request: Obj) -> Obj:
         """Hears until nothing more comes, for as long as was asked at most."""
 
-        def ears(server: FakeServer) -> list[Ear]:
-            return server.world.ears[_host(server.world, self._node_id).name]
+        def sniffers(server: FakeServer) -> list[Sniffer]:
+            return server.world.sniffers[_host(server.world, self._node_id).name]
 
-        ear, end = Ear(asked.get("marks", 0)), time.monotonic() + asked["limit"]
-        await self._ask(lambda server: ears(server).append(ear))
-        self._answers.put_nowait(encode({"id": asked["id"], "more": True}) + b"\n")
-        while time.monotonic() < end:
+        sniffer, deadline = Sniffer(request.get("marks", 0)), time.monotonic() + request["limit"]
+        await self._call_server(lambda server: sniffers(server).append(sniffer))
+        self._responses.put_nowait(encode({"id": request["id"], "more": True}) + b"\n")
+        while time.monotonic() < deadline:
             await asyncio.sleep(0.05)
-            quiet = ear.last and not ear.marks and time.monotonic() > ear.last + asked["limit"] * _HASTE
-            if quiet or (ear.marks and sum(way == "passed" for way, *_ in ear.heard) >= ear.marks):
+            quiet = (
+                sniffer.last and not sniffer.marks and time.monotonic() > sniffer.last + request["limit"] * _TIME_SCALE
+            )
+            if quiet or (sniffer.marks and sum(stage == "passed" for stage, *_ in sniffer.captured) >= sniffer.marks):
                 break
-        await self._ask(lambda server: ears(server).remove(ear))
-        return {"heard": [[*key, count] for key, count in ear.heard.items()]}
+        await self._call_server(lambda server: sniffers(server).remove(sniffer))
+        return {"heard": [[*key, count] for key, count in sniffer.captured.items()]}
 
-    async def _capture(self, asked: Obj) -> Obj:
+    async def _capture(self, request: Obj) -> Obj:
         """Tells of packets as long as that is held."""
         last = time.time()
-        while time.monotonic() < self._held[asked["name"]]:
-            last = await self._tell_packets(asked, last)
+        while time.monotonic() < self._held[request["name"]]:
+            last = await self._send_packets(request, last)
             await asyncio.sleep(0.1)
         return {}
 
-    async def _tell_packets(self, asked: Obj, since: float) -> float:
+    async def _send_packets(self, request: Obj, since: float) -> float:
         now = time.time()
-        found = await self._ask(lambda server: packed(server.world, asked, since, now))
-        self._answers.put_nowait(encode({"id": asked["id"], "more": True, "now": now, "packets": found}) + b"\n")
+        packets = await self._call_server(lambda server: encode_capture(server.world, request, since, now))
+        self._responses.put_nowait(encode({"id": request["id"], "more": True, "now": now, "packets": packets}) + b"\n")
         return now
 
-    async def _ask(self, what: Callable[[FakeServer], _T]) -> _T:
-        return await asyncio.to_thread(self._server.call, what)
+    async def _call_server(self, function: Callable[[FakeServer], _T]) -> _T:
+        return await asyncio.to_thread(self._server.call, function)
 
     async def write_eof(self) -> None:
         """Ignored: ``close`` ends it."""
@@ -148,154 +150,162 @@ class FakeInside:
             task.cancel()
 
 
-def answer(world: World, node_id: str, asked: Obj) -> Obj:
+def handle_request(world: World, node_id: str, request: Obj) -> Obj:
     """Answers a question as ``backends/inside/on_node/main.py`` does; ``takes`` are the seconds that it needs."""
     host = _host(world, node_id)
     try:
-        found = _QUESTIONS[asked["do"]](_Place.find(world, host, asked.get("at", "")), asked)
-        return told(world, asked["do"], host, found)
+        response = _HANDLERS[request["do"]](_Namespace.find(world, host, request.get("at", "")), request)
+        return apply_faults(world, request["do"], host, response)
     except OSError as error:
         return {"problem": str(error)}
     except Exception as error:
         # a bug of the simulation must look like one of the program, not leave a question open
-        _LOG.exception("%s", asked)
+        _LOG.exception("%s", request)
         return {"problem": f"{type(error).__name__}: {error}"}
 
 
-def _host(world: World, node_id: str) -> Host:
+def _host(world: World, node_id: str) -> FakeHost:
     return world.host_of(node_id) or next(iter(world.hosts.values()))
 
 
 @dataclass(frozen=True)
-class _Place:
+class _Namespace:
     """Network that is asked about: of the node, of a container, or one that docker keeps."""
 
     world: World
-    host: Host
-    box: Obj | None
+    host: FakeHost
+    container: Obj | None
     network: Obj | None
     """The overlay, for the one of a load balancer or of the overlay itself."""
-    cards: list[Card]
+    interfaces: list[Nic]
 
     @classmethod
-    def find(cls, world: World, host: Host, at: str) -> _Place:
+    def find(cls, world: World, host: FakeHost, at: str) -> _Namespace:
         """Raises ``OSError`` in the words of the program."""
         if not at:
-            return cls(world, host, None, None, cards(world, host, None))
+            return cls(world, host, None, None, interfaces_of(world, host, None))
         if len(at) == 64:
-            box = host.containers.get(at)
-            if box is None or not box["State"]["Running"]:
+            container = host.containers.get(at)
+            if container is None or not container["State"]["Running"]:
                 raise OSError("the container does not run here")
-            return cls(world, host, box, None, cards(world, host, box))
+            return cls(world, host, container, None, interfaces_of(world, host, container))
         for key, network in world.networks.items():
             balancer = world.balancers.get((key, host.name))
             if balancer and at in (key[:10], "ingress_sbox" if network["Ingress"] else f"lb_{key[:9]}"):
                 prefix = network["IPAM"]["Config"][0]["Subnet"].rpartition("/")[2]
-                eth0 = Card("eth0", 15, mtu_of(network), address=f"{balancer}/{prefix}", network=key, peer=16)
-                eth1 = Card("eth1", 17, address=f"{MESH}/16", gateway="172.18.0.1", peer=18)
+                eth0 = Nic("eth0", 15, mtu_of(network), address=f"{balancer}/{prefix}", network=key, peer=16)
+                eth1 = Nic("eth1", 17, address=f"{MESH}/16", gateway="172.18.0.1", peer=18)
                 return cls(world, host, None, network, [LOOPBACK, eth0, *([eth1] if network["Ingress"] else ())])
         raise OSError("this node is not on that network")
 
-    def reach(self, address: str) -> tuple[Card | None, End | None]:
+    def reach(self, address: str) -> tuple[Nic | None, FakeEndpoint | None]:
         """Returns the interface towards an address, and who answers there."""
-        card, gateway = way(self.cards, address)
-        if card is None:
+        nic, gateway = route_to(self.interfaces, address)
+        if nic is None:
             return None, None
         if gateway:
-            card = card._replace(network="")  # it leaves that network
+            nic = nic._replace(network="")  # it leaves that network
         if address == OUTSIDE:
-            return card, End(address, self.host)
-        return card, answers_at(self.world, self.host, self.box, card, address)
+            return nic, FakeEndpoint(address, self.host)
+        return nic, endpoint_at(self.world, self.host, self.container, nic, address)
 
-    def passes(self, card: Card, end: End, kind: str, port: str, size: int = 84) -> bool:
+    def round_trip(self, nic: Nic, endpoint: FakeEndpoint, kind: str, port: str, size: int = 84) -> bool:
         """Sends a packet to an end and its answer back, where everybody may hear them; tells whether both arrive."""
-        network = self.world.networks.get(card.network)
+        network = self.world.networks.get(nic.network)
         if network is None:
-            ends = (self.host, end.host), (end.host, self.host)
-            return all(arrives(self.world, *way, port, size) for way in ends)
-        ways = (self.host, end.host, _bare(card), end.address), (end.host, self.host, end.address, _bare(card))
-        return all(_send(self.world, a, b, network, f"{kind} {one} {other}", size) for a, b, one, other in ways)
+            host_pairs = (self.host, endpoint.host), (endpoint.host, self.host)
+            return all(arrives(self.world, *pair, port, size) for pair in host_pairs)
+        directions = (
+            (self.host, endpoint.host, _ip_of(nic), endpoint.address),
+            (endpoint.host, self.host, endpoint.address, _ip_of(nic)),
+        )
+        return all(_send(self.world, a, b, network, f"{kind} {src} {dst}", size) for a, b, src, dst in directions)
 
 
-def _bare(card: Card) -> str:
-    return card.address.partition("/")[0]
+def _ip_of(nic: Nic) -> str:
+    return nic.address.partition("/")[0]
 
 
-def _send(world: World, source: Host, target: Host, network: Obj, inner: str, size: int) -> bool:
+def _send(world: World, source: FakeHost, target: FakeHost, network: Obj, inner: str, size: int) -> bool:
     """Sends a packet of an overlay, where others may hear it; tells whether it arrives."""
-    found = carried(world, source, target, network, size)
+    stages = overlay_stages(world, source, target, network, size)
     if source is not target and network["Driver"] == "overlay":
-        _let_hear(world, source, target, "encrypted" if "encrypted" in network["Options"] else inner, found)
-    return found == WHOLE
+        _notify_sniffers(world, source, target, "encrypted" if "encrypted" in network["Options"] else inner, stages)
+    return stages == DELIVERED
 
 
-def _let_hear(
-    world: World, source: Host, target: Host, text: str, way: tuple[str, ...], *, marked: bool = False
+def _notify_sniffers(
+    world: World, source: FakeHost, target: FakeHost, text: str, target_stages: tuple[str, ...], *, marked: bool = False
 ) -> None:
     now = time.monotonic()
-    for host, ways in ((source, ("sent",)), (target, way)):
-        for ear in world.ears[host.name]:
-            ear.last = now
-            for one in ways if marked == bool(ear.marks) else ():
-                ear.heard[one, source.address, target.address, text] += 1
+    for host, stages in ((source, ("sent",)), (target, target_stages)):
+        for sniffer in world.sniffers[host.name]:
+            sniffer.last = now
+            for stage in stages if marked == bool(sniffer.marks) else ():
+                sniffer.captured[stage, source.address, target.address, text] += 1
 
 
-def _mark(place: _Place, asked: Obj) -> Obj:
+def _mark(namespace: _Namespace, request: Obj) -> Obj:
     """Sends texts to other nodes, which hear them as they are."""
-    for address, port, text in asked["to"]:
-        target = next((one for one in place.world.hosts.values() if one.address == address), place.host)
-        found = way_between(place.world, place.host, target, f"{port} udp" if port else "ESP")
-        _let_hear(place.world, place.host, target, text, found, marked=True)
-    return {"problems": [""] * len(asked["to"])}
+    for address, port, text in request["to"]:
+        target = next((one for one in namespace.world.hosts.values() if one.address == address), namespace.host)
+        stages = delivery_stages(namespace.world, namespace.host, target, f"{port} udp" if port else "ESP")
+        _notify_sniffers(namespace.world, namespace.host, target, text, stages, marked=True)
+    return {"problems": [""] * len(request["to"])}
 
 
-def _container(place: _Place, asked: Obj) -> Obj:
-    box = place.box
-    if box is None:
+def _container(namespace: _Namespace, request: Obj) -> Obj:
+    container = namespace.container
+    if container is None:
         raise OSError("the container does not run here")
-    pairs = [one.partition("=") for one in box["Config"]["Env"]]
-    words = asked.get("words") or ()
+    pairs = [one.partition("=") for one in container["Config"]["Env"]]
+    search_terms = request.get("words") or ()
     shown = {
-        name: value for name, _, value in pairs if name.lower().endswith("_proxy") or any(w in value for w in words)
+        name: value
+        for name, _, value in pairs
+        if name.lower().endswith("_proxy") or any(w in value for w in search_terms)
     }
-    overlay = any(one.network in place.world.networks for one in place.cards)
-    rows = connections(place.world, place.world.now()).get(box["Id"], ())
+    overlay = any(one.network in namespace.world.networks for one in namespace.interfaces)
+    rows = connections(namespace.world, namespace.world.now()).get(container["Id"], ())
     near = {
-        one.remote: card.network for one in rows for card in [way(place.cards, one.remote)[0]] if card and card.network
+        conn.remote: nic.network
+        for conn in rows
+        for nic in [route_to(namespace.interfaces, conn.remote)[0]]
+        if nic and nic.network
     }
-    known, waits = ends(place.world), sum(one.state == _CONNECTING for one in rows)
+    index, connecting = endpoint_index(namespace.world), sum(one.state == _CONNECTING for one in rows)
     return {
-        "interfaces": [one.told() for one in place.cards],
-        "servers": [_DOCKERS if overlay else "10.20.0.2"],
+        "interfaces": [one.to_json() for one in namespace.interfaces],
+        "servers": [_DOCKER_DNS if overlay else "10.20.0.2"],
         "domains": [],
         "environment": shown,
-        "sockets": [*listeners(place.world, place.host, box), *_connections(place)],
-        "stopped": box["State"]["Paused"],
-        "seconds": place.world.now() - (rfc3339.parse(box["State"]["StartedAt"]) or 0.0),
-        "neighbours": {one: mac(one) if known.has(on, one) else "" for one, on in near.items()},
-        "errors": {"InCsumErrors": 0, "AttemptFails": 7 * waits},
-        "outside": any(one.gateway for one in place.cards),
+        "sockets": [*listeners(namespace.world, namespace.host, container), *_connections(namespace)],
+        "stopped": container["State"]["Paused"],
+        "seconds": namespace.world.now() - (rfc3339.parse(container["State"]["StartedAt"]) or 0.0),
+        "neighbours": {one: mac(one) if index.has(on, one) else "" for one, on in near.items()},
+        "errors": {"InCsumErrors": 0, "AttemptFails": 7 * connecting},
+        "outside": any(one.gateway for one in namespace.interfaces),
     }
 
 
-def _connections(place: _Place) -> Iterator[Obj]:
-    assert place.box is not None
-    rows = connections(place.world, place.world.now()).get(place.box["Id"], ())
-    found = Counter((one.local, one.remote, one.remote_port, _STATES[one.state]) for one in rows)
-    for (local, remote, port, state), count in found.items():
+def _connections(namespace: _Namespace) -> Iterator[Obj]:
+    assert namespace.container is not None
+    rows = connections(namespace.world, namespace.world.now()).get(namespace.container["Id"], ())
+    counts = Counter((one.local, one.remote, one.remote_port, _STATES[one.state]) for one in rows)
+    for (local, remote, port, state), count in counts.items():
         yield {"protocol": "tcp", "local": local, "port": 0, "remote": remote, "remote_port": port} | {
-            "state": state, "process": process_of(place.box) if state != "closed" else "", "waiting": 0, "count": count,
+            "state": state, "process": process_of(namespace.container) if state != "closed" else "", "waiting": 0, "count": count,
         }  # fmt: skip
 
 
-def _node(place: _Place, asked: Obj) -> Obj:
-    world, host = place.world, place.host
+def _node(namespace: _Namespace, request: Obj) -> Obj:
+    world, host = namespace.world, namespace.host
     held = [
-        [box["NetworkSettings"]["SandboxKey"].rpartition("/")[2], _bare(card), card.peer]
-        for box in host.containers.values()
-        if box["State"]["Running"] and box["HostConfig"]["NetworkMode"] != "host"
-        for card in cards(world, host, box)
-        if card is not LOOPBACK
+        [container["NetworkSettings"]["SandboxKey"].rpartition("/")[2], _ip_of(nic), nic.peer]
+        for container in host.containers.values()
+        if container["State"]["Running"] and container["HostConfig"]["NetworkMode"] != "host"
+        for nic in interfaces_of(world, host, container)
+        if nic is not LOOPBACK
     ]
     for (key, name), address in world.balancers.items():
         if name == host.name and key in world.networks:
@@ -304,11 +314,13 @@ def _node(place: _Place, asked: Obj) -> Obj:
             held.append([f"1-{key[:10]}", world.networks[key]["IPAM"]["Config"][0]["Gateway"], 0])
             if ingress:
                 held.append(["ingress_sbox", MESH, 18])
-    ways = [one for one in place.cards if one.address and one is not LOOPBACK]
+    routed = [one for one in namespace.interfaces if one.address and one is not LOOPBACK]
     return {
-        "interfaces": [one.told(driver="" if one.kind or one is LOOPBACK else "virtio_net") for one in place.cards],
-        "routes": [{"to": "0.0.0.0/0", "interface": one.name, "gateway": one.gateway} for one in ways if one.gateway]
-        + [{"to": str(ip_interface(one.address).network), "interface": one.name, "gateway": ""} for one in ways],
+        "interfaces": [
+            one.to_json(driver="" if one.kind or one is LOOPBACK else "virtio_net") for one in namespace.interfaces
+        ],
+        "routes": [{"to": "0.0.0.0/0", "interface": one.name, "gateway": one.gateway} for one in routed if one.gateway]
+        + [{"to": str(ip_interface(one.address).network), "interface": one.name, "gateway": ""} for one in routed],
         "forwards": True,
         "missing": [],
         "rules": list(rules(world, host)),
@@ -318,161 +330,182 @@ def _node(place: _Place, asked: Obj) -> Obj:
     }
 
 
-def _overlay(place: _Place, asked: Obj) -> Obj:
-    network, here = place.network, place.host
+def _overlay(namespace: _Namespace, request: Obj) -> Obj:
+    network, host = namespace.network, namespace.host
     if network is None:
         raise OSError("this node is not on that network")
-    known, size = ends(place.world).on[network["Id"]].values(), mtu_of(network)
+    endpoints, size = endpoint_index(namespace.world).by_network[network["Id"]].values(), mtu_of(network)
     config = network["IPAM"]["Config"][0]
     gateway = f"{config['Gateway']}/{config['Subnet'].rpartition('/')[2]}"
-    data = place.world.cluster["DataPathPort"] if place.world.cluster else 4789
-    local = [one for one in known if one.host is here]
-    found = [LOOPBACK, Card("br0", 2, size, "bridge", gateway), Card("vxlan0", 13, size, "vxlan", master=2, peer=13)]
-    found += [Card(f"veth{n}", 16 + 2 * n, size, master=2, peer=15 + 2 * n) for n in range(len(local))]
-    far = [one for one in known if one.host is not here]
+    data = namespace.world.cluster["DataPathPort"] if namespace.world.cluster else 4789
+    local = [one for one in endpoints if one.host is host]
+    nics = [LOOPBACK, Nic("br0", 2, size, "bridge", gateway), Nic("vxlan0", 13, size, "vxlan", master=2, peer=13)]
+    nics += [Nic(f"veth{n}", 16 + 2 * n, size, master=2, peer=15 + 2 * n) for n in range(len(local))]
+    remote = [one for one in endpoints if one.host is not host]
     return {
-        "interfaces": [one.told(**({"port": data} if one.kind == "vxlan" else {})) for one in found],
-        "forwarding": {mac(one.address): one.host.address for one in far},
-        "neighbours": {one.address: mac(one.address) for one in far},
+        "interfaces": [one.to_json(**({"port": data} if one.kind == "vxlan" else {})) for one in nics],
+        "forwarding": {mac(one.address): one.host.address for one in remote},
+        "neighbours": {one.address: mac(one.address) for one in remote},
     }
 
 
-def _balancer(place: _Place, asked: Obj) -> Obj:
-    network, world, known = place.network, place.world, ends(place.world)
+def _balancer(namespace: _Namespace, request: Obj) -> Obj:
+    network, world, index = namespace.network, namespace.world, endpoint_index(namespace.world)
     if network is None:
         raise OSError("this node is not on that network")
     targets: dict[str, list[str]] = {}
-    for (key, address), service in known.virtual.items():
-        if key == network["Id"] and (found := known.targets(key, service)):
+    for (key, address), service in index.virtual.items():
+        if key == network["Id"] and (addresses := index.targets(key, service)):
             ports = service["Endpoint"].get("Ports") or () if network["Ingress"] else ()
             names = [f"{one['PublishedPort']}/{one['Protocol']}" for one in ports if one.get("PublishMode") != "host"]
-            targets |= dict.fromkeys(names if network["Ingress"] else [address], found)
+            targets |= dict.fromkeys(names if network["Ingress"] else [address], addresses)
     return {
-        "interfaces": [one.told() for one in place.cards],
+        "interfaces": [one.to_json() for one in namespace.interfaces],
         "forwards": True,
         "balances": True,
         "targets": targets,
         "marked": sorted(targets),
-        "connections": list(_balanced(world, place.host, targets)),
+        "connections": list(_balanced(world, namespace.host, targets)),
     }
 
 
-def _balanced(world: World, host: Host, targets: dict[str, list[str]]) -> Iterator[list[str]]:
+def _balanced(world: World, host: FakeHost, targets: dict[str, list[str]]) -> Iterator[list[str]]:
     """Yields client and virtual address of this node's connections."""
     for key, rows in connections(world, world.now()).items():
-        for one in rows if key in host.containers else ():
-            if one.state == 1 and one.remote in targets:
-                yield [one.local, one.remote]
+        for conn in rows if key in host.containers else ():
+            if conn.state == 1 and conn.remote in targets:
+                yield [conn.local, conn.remote]
 
 
-def _ways(place: _Place, asked: Obj) -> Obj:
-    found: list[Obj] = []
-    for address in asked["to"]:
-        card, gateway = way(place.cards, address)
-        if card is None:
-            found.append({"to": address, "problem": "Network is unreachable"})
+def _routes(namespace: _Namespace, request: Obj) -> Obj:
+    routes: list[Obj] = []
+    for address in request["to"]:
+        nic, gateway = route_to(namespace.interfaces, address)
+        if nic is None:
+            routes.append({"to": address, "problem": "Network is unreachable"})
             continue
-        found.append({"to": address, "interface": card.name, "gateway": gateway})
-    return {"ways": found}
+        routes.append({"to": address, "interface": nic.name, "gateway": gateway})
+    return {"ways": routes}
 
 
-def _connect(place: _Place, asked: Obj) -> Obj:
-    found, protocol, limit = [], asked.get("protocol") or "tcp", asked["limit"]
-    for host, port in asked["to"]:
-        one = {"host": host, "port": port, "result": "silent", "ms": limit * 1000}
-        found.append(one)
-        card, end = place.reach(host)
-        if card is None:
-            one.update(result="Network is unreachable", ms=0.02)
-        elif end is not None and place.passes(card, end, protocol, f"{port} {protocol}"):
-            there = is_open(place.world, end, protocol, port, inside=card is LOOPBACK)
-            if there and protocol == "udp":
+def _connect(namespace: _Namespace, request: Obj) -> Obj:
+    results, protocol, limit = [], request.get("protocol") or "tcp", request["limit"]
+    for host, port in request["to"]:
+        result = {"host": host, "port": port, "result": "silent", "ms": limit * 1000}
+        results.append(result)
+        nic, endpoint = namespace.reach(host)
+        if nic is None:
+            result.update(result="Network is unreachable", ms=0.02)
+        elif endpoint is not None and namespace.round_trip(nic, endpoint, protocol, f"{port} {protocol}"):
+            listening = is_open(namespace.world, endpoint, protocol, port, inside=nic is LOOPBACK)
+            if listening and protocol == "udp":
                 continue  # nobody answers an empty packet
-            if there and end.address == end.host.address and not _meshes(place.world, end.host, protocol, port):
+            if (
+                listening
+                and endpoint.address == endpoint.host.address
+                and not _mesh_delivers(namespace.world, endpoint.host, protocol, port)
+            ):
                 continue
-            one.update(result="open" if there else "refused", ms=_ms(place, end))
-    return {"connected": found, "takes": max((one["ms"] / 1000 for one in found), default=0.0)}
+            result.update(result="open" if listening else "refused", ms=_ms(namespace, endpoint))
+    return {"connected": results, "takes": max((one["ms"] / 1000 for one in results), default=0.0)}
 
 
-def _meshes(world: World, entry: Host, protocol: str, port: int) -> bool:
+def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> bool:
     """Tells whether the mesh carries a call from the node where it came in to a task; true for other ports, too."""
-    for (network, address), service in ends(world).virtual.items():
+    for (network, address), service in endpoint_index(world).virtual.items():
         ports = service["Endpoint"].get("Ports") or () if world.networks[network]["Ingress"] else ()
         if any(
             (one["Protocol"], one["PublishedPort"], one["PublishMode"]) == (protocol, port, "ingress") for one in ports
         ):
-            mesh = _Place.find(world, entry, "ingress_sbox")
-            card, end = mesh.reach(address)
-            return card is not None and end is not None and mesh.passes(card, end, protocol, f"{port} {protocol}")
+            mesh = _Namespace.find(world, entry, "ingress_sbox")
+            nic, endpoint = mesh.reach(address)
+            return (
+                nic is not None
+                and endpoint is not None
+                and mesh.round_trip(nic, endpoint, protocol, f"{port} {protocol}")
+            )
     return True
 
 
-def _ms(place: _Place, end: End) -> float:
-    return 0.08 if end.host is place.host else 0.4 + len(end.host.name) % 5 / 20
+def _ms(namespace: _Namespace, endpoint: FakeEndpoint) -> float:
+    return 0.08 if endpoint.host is namespace.host else 0.4 + len(endpoint.host.name) % 5 / 20
 
 
-def _ping(place: _Place, asked: Obj) -> Obj:
-    found, silent, known = [], False, ends(place.world)
-    for size in asked["sizes"]:
-        for host in asked["to"]:
-            one = {"host": host, "size": size, "result": "silent"}
-            found.append(one)
-            card, end = place.reach(host)
-            if card is not None and (card.network, host) in known.virtual:
-                end = End(host, place.host)  # the node itself answers for a virtual address
-            if card is None:
-                one["result"] = "Network is unreachable"
-            elif size > card.mtu:
-                one["result"] = "too big"
-            elif end is not None and place.passes(card, end, "icmp", "icmp", size):
-                one |= {"result": "ok", "ms": _ms(place, end)}
-            silent = silent or one["result"] == "silent"
-    return {"pinged": found, "takes": asked["limit"] if silent else 0.0}
+def _ping(namespace: _Namespace, request: Obj) -> Obj:
+    results, timed_out, index = [], False, endpoint_index(namespace.world)
+    for size in request["sizes"]:
+        for host in request["to"]:
+            result = {"host": host, "size": size, "result": "silent"}
+            results.append(result)
+            nic, endpoint = namespace.reach(host)
+            if nic is not None and (nic.network, host) in index.virtual:
+                endpoint = FakeEndpoint(host, namespace.host)  # the node itself answers for a virtual address
+            if nic is None:
+                result["result"] = "Network is unreachable"
+            elif size > nic.mtu:
+                result["result"] = "too big"
+            elif endpoint is not None and namespace.round_trip(nic, endpoint, "icmp", "icmp", size):
+                result |= {"result": "ok", "ms": _ms(namespace, endpoint)}
+            timed_out = timed_out or result["result"] == "silent"
+    return {"pinged": results, "takes": request["limit"] if timed_out else 0.0}
 
 
-def pings(world: World, host: Host, box: Obj, address: str) -> bool:
+def pings(world: World, host: FakeHost, container: Obj, address: str) -> bool:
     """Tells whether an address answers a container's ping."""
-    asked = {"do": "ping", "at": box["Id"], "to": [address], "sizes": [84], "limit": 1}
-    return bool(answer(world, host.node_id, asked).get("pinged", [{}])[0].get("result") == "ok")
+    request = {"do": "ping", "at": container["Id"], "to": [address], "sizes": [84], "limit": 1}
+    return bool(handle_request(world, host.node_id, request).get("pinged", [{}])[0].get("result") == "ok")
 
 
-def _resolve(place: _Place, asked: Obj) -> Obj:
-    found = []
-    for name in asked["names"]:
-        one = {"name": name, "addresses": [], "by": "", "full": name, "result": "no such name", "ms": 0.7}
-        found.append(one)
-        known = ends(place.world).named(place.box, name) if place.box is not None else []
-        if name == "localhost" or (place.box is not None and name == place.box["Config"]["Hostname"]):
-            one |= {"addresses": ["127.0.0.1"] if name == "localhost" else known, "by": "hosts", "result": "ok"}
-        elif known or name == OUTSIDE_NAME:
-            one |= {"addresses": known or [OUTSIDE], "by": asked.get("server") or _DOCKERS, "result": "ok"}
-    return {"named": found}
+def _resolve(namespace: _Namespace, request: Obj) -> Obj:
+    results = []
+    for name in request["names"]:
+        result = {"name": name, "addresses": [], "by": "", "full": name, "result": "no such name", "ms": 0.7}
+        results.append(result)
+        addresses = (
+            endpoint_index(namespace.world).resolve(namespace.container, name)
+            if namespace.container is not None
+            else []
+        )
+        if name == "localhost" or (
+            namespace.container is not None and name == namespace.container["Config"]["Hostname"]
+        ):
+            result |= {"addresses": ["127.0.0.1"] if name == "localhost" else addresses, "by": "hosts", "result": "ok"}
+        elif addresses or name == OUTSIDE_NAME:
+            result |= {"addresses": addresses or [OUTSIDE], "by": request.get("server") or _DOCKER_DNS, "result": "ok"}
+    return {"named": results}
 
 
-def _dials(place: _Place, asked: Obj) -> Obj:
+def _dials(namespace: _Namespace, request: Obj) -> Obj:
     """Whom a container's programs call: the connections that have closed in the last minute tell how often."""
-    box, listens = place.box, {one["port"] for one in listeners(place.world, place.host, place.box)}
-    rows = connections(place.world, place.world.now()).get(box["Id"], ()) if box is not None else ()
+    container, listens = (
+        namespace.container,
+        {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)},
+    )
+    rows = connections(namespace.world, namespace.world.now()).get(container["Id"], ()) if container is not None else ()
     rows = [one for one in rows if one.port not in listens and one.state in (_CLOSED, _CONNECTING)]
     called = Counter((one.remote, one.remote_port, one.state == _CLOSED) for one in rows)
-    found = []
+    dials = []
     for (remote, port, open_), count in called.items():
-        tries = max(1, round(count * asked["limit"] / 60))
-        found.append([remote, port, tries, tries if open_ else 0, 0])
-    return {"dialled": found, "takes": asked["limit"]}
+        tries = max(1, round(count * request["limit"] / 60))
+        dials.append([remote, port, tries, tries if open_ else 0, 0])
+    return {"dialled": dials, "takes": request["limit"]}
 
 
-def _rules(place: _Place, asked: Obj) -> Obj:
-    return {"rules": list(rules(place.world, place.host)) if place.box is None and place.network is None else []}
+def _rules(namespace: _Namespace, request: Obj) -> Obj:
+    return {
+        "rules": list(rules(namespace.world, namespace.host))
+        if namespace.container is None and namespace.network is None
+        else []
+    }
 
 
-_QUESTIONS: dict[str, Callable[[_Place, Obj], Obj]] = {
-    "process": lambda place, asked: {"pid": 1},
+_HANDLERS: dict[str, Callable[[_Namespace, Obj], Obj]] = {
+    "process": lambda namespace, request: {"pid": 1},
     "container": _container,
     "node": _node,
     "overlay": _overlay,
     "balancer": _balancer,
-    "ways": _ways,
+    "ways": _routes,
     "connect": _connect,
     "resolve": _resolve,
     "ping": _ping,

@@ -11,10 +11,10 @@ from typing import Any
 from backends.api import Cluster, Completed, Engine, Transport
 from backends.contexts import EndpointSpec
 from backends.errors import NotFound, Unreachable
+from backends.joining.connector import JoinTarget
 from backends.joining.machine import Machine
-from backends.joining.ways import Guest
 from backends.model import Snapshot
-from backends.ssh.names import hop
+from backends.ssh.names import parse_hop
 from backends.transport.base import transport_for
 
 #: (from, to, protocol, port) of blocked traffic; empty matches all.
@@ -75,14 +75,14 @@ class FakeAgent:
         self._out: asyncio.Queue[bytes] = asyncio.Queue()
         self.tcp: set[int] = set()
         self.nonce = ""
-        self.heard: set[tuple[int, str]] = set()
+        self.received: set[tuple[int, str]] = set()
         self._net.agents.setdefault(machine.address, []).append(self)
 
     async def write(self, data: bytes) -> None:
         for row in data.splitlines():
-            asked = json.loads(row)
-            found = getattr(self, f"_{asked['do']}")(asked)
-            self._out.put_nowait(json.dumps({"id": asked["id"], **found}).encode() + b"\n")
+            request = json.loads(row)
+            response = getattr(self, f"_{request['do']}")(request)
+            self._out.put_nowait(json.dumps({"id": request["id"], **response}).encode() + b"\n")
 
     async def read(self) -> bytes:
         return await self._out.get()
@@ -97,50 +97,50 @@ class FakeAgent:
         return 0
 
     async def close(self) -> None:
-        here = self._net.agents.get(self._machine.address, [])
-        if self in here:
-            here.remove(self)
+        agents = self._net.agents.get(self._machine.address, [])
+        if self in agents:
+            agents.remove(self)
         self._out.put_nowait(b"")
 
-    def _listen(self, asked: dict[str, Any]) -> dict[str, Any]:
-        self.nonce, self.tcp = str(asked["nonce"]), set(asked["tcp"])
-        return {kind: {str(port): "ok" for port in asked[kind]} for kind in ("tcp", "udp")}
+    def _listen(self, request: dict[str, Any]) -> dict[str, Any]:
+        self.nonce, self.tcp = str(request["nonce"]), set(request["tcp"])
+        return {kind: {str(port): "ok" for port in request[kind]} for kind in ("tcp", "udp")}
 
-    def _connect(self, asked: dict[str, Any]) -> dict[str, Any]:
-        def one(host: str, port: int) -> str:
+    def _connect(self, request: dict[str, Any]) -> dict[str, Any]:
+        def try_port(host: str, port: int) -> str:
             if not self._net.passes(self._machine.address, host, "tcp", port):
                 return "silent"
             # Nodes of the swarm listen on these ports themselves.
             return "ours" if any(port in agent.tcp for agent in self._net.agents.get(host, ())) else "open"
 
-        return {"results": [[host, port, one(host, port)] for host, port in asked["to"]]}
+        return {"results": [[host, port, try_port(host, port)] for host, port in request["to"]]}
 
-    def _send(self, asked: dict[str, Any]) -> dict[str, Any]:
-        for host, port in asked["to"]:
+    def _send(self, request: dict[str, Any]) -> dict[str, Any]:
+        for host, port in request["to"]:
             if not self._net.passes(self._machine.address, host, "udp", port):
                 continue
             for agent in self._net.agents.get(host, ()):
-                if agent.nonce and str(asked["text"]).startswith(agent.nonce):
-                    agent.heard.add((port, str(asked["text"])))
+                if agent.nonce and str(request["text"]).startswith(agent.nonce):
+                    agent.received.add((port, str(request["text"])))
         return {"results": []}
 
-    def _stop(self, asked: dict[str, Any]) -> dict[str, Any]:
+    def _stop(self, request: dict[str, Any]) -> dict[str, Any]:
         self.tcp = set()
         return {}
 
-    def _told(self, asked: dict[str, Any]) -> dict[str, Any]:
-        return {"heard": sorted(self.heard)}
+    def _told(self, request: dict[str, Any]) -> dict[str, Any]:
+        return {"heard": sorted(self.received)}
 
 
-class FakeGuest:
-    """Implements ``backends.joining.ways.Guest``: its engine is a server beside that of the swarm."""
+class FakeJoinCandidate:
+    """Implements ``backends.joining.connector.Guest``: its engine is a server beside that of the swarm."""
 
     reach = None
 
     def __init__(self, text: str, machine: FakeMachine, manager: Engine, engine_for: Callable[[Transport], Engine]):
         self.login = text
         self._machine = machine
-        self._transport = _Beside(manager, machine)
+        self._transport = _CandidateTransport(manager, machine)
         self.engine = engine_for(self._transport)
         self._open = False
 
@@ -156,7 +156,7 @@ class FakeGuest:
         await self.engine.aclose()
 
 
-class _Beside:
+class _CandidateTransport:
     """Transport to the engine of a simulated machine."""
 
     shared = None
@@ -169,10 +169,10 @@ class _Beside:
     async def open(self) -> str:
         path = f"/_fake/machine?name={self._machine.name}&address={self._machine.address}"
         try:
-            found = await self._manager.call("POST", path)
+            response = await self._manager.call("POST", path)
         except NotFound as error:
             raise Unreachable(f"{self._machine.address} does not answer.") from error
-        socket = str(found.get("socket", "")) if isinstance(found, dict) else ""
+        socket = str(response.get("socket", "")) if isinstance(response, dict) else ""
         self._inner = transport_for(EndpointSpec(f"unix://{socket}", origin="the demo"))
         return await self._inner.open()
 
@@ -181,8 +181,8 @@ class _Beside:
             await self._inner.close()
 
 
-class FakeWays:
-    """Implements ``backends.joining.ways.Ways``. A machine named ``slow`` does not join in time; one whose address ends
+class FakeHostConnector:
+    """Implements ``backends.joining.connector.Ways``. A machine named ``slow`` does not join in time; one whose address ends
     in ``.28`` has another node's name and lets no datagrams in; ``nowhere`` does not answer."""
 
     def __init__(
@@ -194,29 +194,31 @@ class FakeWays:
     ) -> None:
         self._engine, self._engine_for, self._snapshot, self._clock = engine, engine_for, snapshot, clock
         self.net = FakeNet()
-        self._made = 0
+        self._candidate_count = 0
 
-    def guest(self, text: str) -> Guest:
+    def target(self, text: str) -> JoinTarget:
         try:
-            asked = hop(text)
+            target = parse_hop(text)
         except ValueError as error:
             raise Unreachable(
                 f"{text!r} is no machine.", hint="user@host, user@host:port, or a Host of ~/.ssh/config"
             ) from error
-        if asked.host == "nowhere":
+        if target.host == "nowhere":
             raise Unreachable("The name nowhere cannot be resolved.", hint="Give its address.")
         names = {node.hostname for node in self._snapshot().nodes.values()}
-        self._made += 1
-        by_address = bool(re.fullmatch(r"[\d.]+", asked.host))
-        address = asked.host if by_address else f"10.20.1.{100 + self._made}"
-        name = asked.host
+        self._candidate_count += 1
+        by_address = bool(re.fullmatch(r"[\d.]+", target.host))
+        address = target.host if by_address else f"10.20.1.{100 + self._candidate_count}"
+        name = target.host
         if by_address:
             stem = "worker-" if any(one.startswith("worker-") for one in names) else "node"
             name = next(f"{stem}{n}" for n in range(6, 999) if f"{stem}{n}" not in names)
         if address.endswith(".28"):
             name = "worker-3"
             self.net.blocked |= {("", address, "udp", 7946), ("", address, "udp", 4789)}
-        return FakeGuest(text, FakeMachine(name, address, self.net, self._clock), self._engine, self._engine_for)
+        return FakeJoinCandidate(
+            text, FakeMachine(name, address, self.net, self._clock), self._engine, self._engine_for
+        )
 
     def machine(self, node_id: str) -> Machine | str:
         """Returns the nodes of the swarm, except for two as in the design."""
@@ -230,14 +232,14 @@ class FakeWays:
     def remember(self, hostname: str, text: str) -> None:
         """Nothing to remember: the nodes are reached without a login."""
 
-    def known(self) -> tuple[str, ...]:
+    def known_hosts(self) -> tuple[str, ...]:
         return ("worker-6", "worker-7", "edge-9", "db-old")
 
 
-def ways_of(cluster: Cluster) -> FakeWays:
+def demo_host_connector(cluster: Cluster) -> FakeHostConnector:
     """Returns the access to machines in the demo."""
     import time
 
     from backends.engine.client import SdkEngine
 
-    return FakeWays(cluster.engine, SdkEngine, lambda: cluster.snapshot, time.time)
+    return FakeHostConnector(cluster.engine, SdkEngine, lambda: cluster.snapshot, time.time)

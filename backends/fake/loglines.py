@@ -11,7 +11,7 @@ from backends.fake.profiles import profile_of
 from backends.wire import rfc3339
 
 _WORDS = ("coat", "belt", "shoe", "boot", "sock", "scarf", "hat", "glove")
-_PLACES = ("/", "/courses", "/index.php", "/healthz", "/static/app.css", "/static/logo.svg")
+_URL_PATHS = ("/", "/courses", "/index.php", "/healthz", "/static/app.css", "/static/logo.svg")
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class Line:
     stream: int
     """1 is stdout, 2 is stderr."""
     text: str
-    whole: bool = True
+    terminated: bool = True
     """True if a newline ends it: the last words of a failing program have none."""
 
 
@@ -57,13 +57,13 @@ def _apache(r: random.Random, n: int) -> tuple[int, str]:
             "[php:error] PHP Warning: mysqli::__construct(): (HY000/2002): Connection timed out in index.php on line 7",
         )
     size = r.randint(180, 9000)
-    return 1, f'10.0.0.{r.randint(2, 9)} "GET {r.choice(_PLACES)} HTTP/1.1" {status} {size} "-" "Mozilla/5.0"'
+    return 1, f'10.0.0.{r.randint(2, 9)} "GET {r.choice(_URL_PATHS)} HTTP/1.1" {status} {size} "-" "Mozilla/5.0"'
 
 
 def _nginx(r: random.Random, n: int) -> tuple[int, str]:
     return (
         1,
-        f'10.0.13.{r.randint(2, 9)} - "GET {r.choice(_PLACES)} HTTP/2.0" 200 {r.randint(180, 90000)} {r.random():.3f}',
+        f'10.0.13.{r.randint(2, 9)} - "GET {r.choice(_URL_PATHS)} HTTP/2.0" 200 {r.randint(180, 90000)} {r.random():.3f}',
     )
 
 
@@ -101,7 +101,7 @@ def _logfmt(r: random.Random, n: int) -> tuple[int, str]:
 def _traefik(r: random.Random, n: int) -> tuple[int, str]:
     size = r.randint(200, 90_000)
     took = r.randint(1, 60)
-    return 1, f'10.0.0.{r.randint(2, 9)} "GET {r.choice(_PLACES)} HTTP/2.0" 200 {size} "web@swarm" {took}ms'
+    return 1, f'10.0.0.{r.randint(2, 9)} "GET {r.choice(_URL_PATHS)} HTTP/2.0" 200 {size} "web@swarm" {took}ms'
 
 
 def _worker(r: random.Random, n: int) -> tuple[int, str]:
@@ -134,10 +134,10 @@ _KINDS = {
 class Log:
     """Log of one container: lines at an even pace from its start to its end."""
 
-    def __init__(self, box: Obj) -> None:
-        self._box = box
-        self._make, self.pace = _KINDS[profile_of(box["Config"]["Image"]).log]
-        state = box["State"]
+    def __init__(self, container: Obj) -> None:
+        self._container = container
+        self._make, self.pace = _KINDS[profile_of(container["Config"]["Image"]).log]
+        state = container["State"]
         self.start = rfc3339.parse(state["StartedAt"]) or 0.0
         ended = None if state["Running"] else rfc3339.parse(state["FinishedAt"])
         never = not self.start or (not state["Running"] and "create failed" in state["Error"])
@@ -152,7 +152,7 @@ class Log:
 
     def line(self, number: int, at: float | None = None) -> Line:
         """Returns line ``number``, counted from 0, at its own time or at ``at``."""
-        r = random.Random(f"{self._box['Id']}/{number}")
+        r = random.Random(f"{self._container['Id']}/{number}")
         stream, text = self._make(r, number)
         last = self._failed and self.end is not None and number == self.count(self.end) - 1
         return Line(number, self.start + (number + 1) * self.pace if at is None else at, stream, text, not last)

@@ -7,43 +7,43 @@ A test adds its own to ``World.wrong``, such as
 from __future__ import annotations
 
 from backends.fake.engine_json import Obj
-from backends.fake.world import Host, NetworkFault, World
+from backends.fake.world import FakeHost, NetworkFault, World
 
 #: Way of a packet that gets through.
-WHOLE = ("arrived", "passed")
+DELIVERED = ("arrived", "passed")
 
 
-def told(world: World, do: str, host: Host, found: Obj) -> Obj:
+def apply_faults(world: World, do: str, host: FakeHost, response: Obj) -> Obj:
     """Returns the answer of a host to a question, as the faults leave it."""
-    for change in world.wrong:
-        change(do, host.name, found)
-    return found
+    for change in world.network_faults:
+        change(do, host.name, response)
+    return response
 
 
-def way_between(world: World, source: Host, target: Host, port: str, size: int = 84) -> tuple[str, ...]:
+def delivery_stages(world: World, source: FakeHost, target: FakeHost, port: str, size: int = 84) -> tuple[str, ...]:
     """Returns how far a packet from one node comes at another, as ``answers.Heard`` has it. ``port`` is ``4789 udp``,
     ``ESP`` or ``icmp``. Faults are asked for it as for a ``packet``."""
-    found = {"to": target.name, "port": port, "size": size, "way": WHOLE}
-    return WHOLE if source is target else tuple(told(world, "packet", source, found)["way"])
+    packet = {"to": target.name, "port": port, "size": size, "way": DELIVERED}
+    return DELIVERED if source is target else tuple(apply_faults(world, "packet", source, packet)["way"])
 
 
-def arrives(world: World, source: Host, target: Host, port: str, size: int = 84) -> bool:
+def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: int = 84) -> bool:
     """Tells whether a packet from one node reaches the programs of another."""
-    return way_between(world, source, target, port, size) == WHOLE
+    return delivery_stages(world, source, target, port, size) == DELIVERED
 
 
-def carried(world: World, source: Host, target: Host, network: Obj, size: int = 84) -> tuple[str, ...]:
+def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
     """Returns how far a packet of a container comes at another node."""
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
-    return WHOLE if network["Driver"] != "overlay" else way_between(world, source, target, port, size)
+    return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 
 
 def lost(source: str, target: str, port: str = "", above: int = 0) -> NetworkFault:
     """Loses packets from one node to another: those for a port, those above a size, or all."""
 
-    def change(do: str, host: str, found: Obj) -> None:
-        if do == "packet" and (host, found["to"]) == (source, target) and port in ("", found["port"]):
-            found["way"] = found["way"] if found["size"] <= above else ()
+    def change(do: str, host: str, response: Obj) -> None:
+        if do == "packet" and (host, response["to"]) == (source, target) and port in ("", response["port"]):
+            response["way"] = response["way"] if response["size"] <= above else ()
 
     return change
 
@@ -52,14 +52,14 @@ def dropped(source: str, address: str, target: str, port: int) -> NetworkFault:
     """Lets the packet filter of a node drop what another one, at ``address``, sends to a UDP port."""
     rule = f"filter [9120:1185600] -A INPUT -s {address}/32 -p udp -m udp --dport {port} -j DROP"
 
-    def change(do: str, host: str, found: Obj) -> None:
-        if do == "packet" and (host, found["to"], found["port"]) == (source, target, f"{port} udp"):
-            found["way"] = found["way"][:1]
+    def change(do: str, host: str, response: Obj) -> None:
+        if do == "packet" and (host, response["to"], response["port"]) == (source, target, f"{port} udp"):
+            response["way"] = response["way"][:1]
         elif do in ("node", "rules") and host == target:
-            found["rules"] = [*found["rules"], rule]
+            response["rules"] = [*response["rules"], rule]
 
     return change
 
 
 #: What is wrong in the demo, beside what its services are set to.
-OF_DEMO = (dropped("manager-1", "10.20.0.11", "worker-1", 4789),)
+DEMO_FAULTS = (dropped("manager-1", "10.20.0.11", "worker-1", 4789),)

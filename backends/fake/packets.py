@@ -15,9 +15,9 @@ from backends.inside.on_node.capturing import RECORD
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 #: Seconds between two conversations on a connection, and between two packets.
-_EVERY, _PACE = 6.0, 0.003
+_EXCHANGE_INTERVAL, _PACKET_INTERVAL = 6.0, 0.003
 #: What is asked at a port, and answered; others speak HTTP.
-_SAID = {
+_PAYLOADS = {
     443: (b"\x17\x03\x03\x00\x40" + bytes(64), b"\x17\x03\x03\x02\x00" + bytes(512)),
     3306: (b"\x1a\0\0\0\x03SELECT title FROM courses", b"\x01\0\0\x01\x01\x1a\0\0\x02\x03defcourses" + bytes(300)),
     5432: (b"Q\0\0\0\x29SELECT total FROM orders WHERE id = 7\0", b"T\0\0\0\x1ctotal\0" + bytes(60)),
@@ -27,10 +27,10 @@ _HTTP = (b"GET /health HTTP/1.1\r\nHost: demo\r\n\r\n", b"HTTP/1.1 200 OK\r\nCon
 
 def ip(source: str, target: str, protocol: int, body: bytes, ident: int = 7) -> bytes:
     """Returns an IP packet of the version that its addresses have."""
-    one, two = ip_address(source).packed, ip_address(target).packed
-    if len(one) == 16:
-        return struct.pack("!IHBB", 6 << 28, len(body), protocol, 64) + one + two + body
-    return struct.pack("!BBHHHBBH", 0x45, 0, 20 + len(body), ident, 0x4000, 64, protocol, 0) + one + two + body
+    src, dst = ip_address(source).packed, ip_address(target).packed
+    if len(src) == 16:
+        return struct.pack("!IHBB", 6 << 28, len(body), protocol, 64) + src + dst + body
+    return struct.pack("!BBHHHBBH", 0x45, 0, 20 + len(body), ident, 0x4000, 64, protocol, 0) + src + dst + body
 
 
 def tcp(
@@ -47,16 +47,16 @@ def tcp(
     return ip(source[0], target[0], 6, head + body, ident)
 
 
-def caught(world: World, box: str, since: float, until: float) -> Iterator[tuple[float, int, bytes]]:
+def captured(world: World, container_id: str, since: float, until: float) -> Iterator[tuple[float, int, bytes]]:
     """Yields what a container sends (way 0) and gets (way 1) in a time."""
-    for row in connections(world, until).get(box, ()):
-        calls = row.port > row.remote_port
-        client, server = (row.port, row.remote_port) if calls else (row.remote_port, row.port)
-        late = client * 619 % 997 / 997 * _EVERY  # each at another moment
-        number = int((until - late) // _EVERY)
-        begins = number * _EVERY + late
-        request, response = _SAID.get(server, _HTTP)
-        one, two, at = client * 7919 + number, server * 104729 + number, begins
+    for row in connections(world, until).get(container_id, ()):
+        is_client = row.port > row.remote_port
+        client, server = (row.port, row.remote_port) if is_client else (row.remote_port, row.port)
+        offset = client * 619 % 997 / 997 * _EXCHANGE_INTERVAL  # each at another moment
+        number = int((until - offset) // _EXCHANGE_INTERVAL)
+        start = number * _EXCHANGE_INTERVAL + offset
+        request, response = _PAYLOADS.get(server, _HTTP)
+        client_seq, server_seq, at = client * 7919 + number, server * 104729 + number, start
         for by_client, flags, body in (
             (True, SYN, b""),
             (False, SYN | ACK, b""),
@@ -66,26 +66,33 @@ def caught(world: World, box: str, since: float, until: float) -> Iterator[tuple
             (False, FIN | ACK, b""),
             (True, ACK, b""),
         ):
-            at += _PACE
-            mine, ends = by_client == calls, ((row.local, row.port), (row.remote, row.remote_port))
-            sequence, other = (one, two) if by_client else (two, one)
+            at += _PACKET_INTERVAL
+            outgoing, endpoints = by_client == is_client, ((row.local, row.port), (row.remote, row.remote_port))
+            sequence, other = (client_seq, server_seq) if by_client else (server_seq, client_seq)
             if (row.state == 1 or (row.state == 2 and flags == SYN)) and since < at <= until:
                 yield (
                     at,
-                    int(not mine),
-                    tcp(*(ends if mine else ends[::-1]), flags, sequence, body, other, int(at * 1000) & 0xFFFF),
+                    int(not outgoing),
+                    tcp(
+                        *(endpoints if outgoing else endpoints[::-1]),
+                        flags,
+                        sequence,
+                        body,
+                        other,
+                        int(at * 1000) & 0xFFFF,
+                    ),
                 )
             step = len(body) + bool(flags & (SYN | FIN))
-            one, two = (one + step, two) if by_client else (one, two + step)
+            client_seq, server_seq = (client_seq + step, server_seq) if by_client else (client_seq, server_seq + step)
 
 
-def packed(world: World, asked: Obj, since: float, until: float) -> str:
+def encode_capture(world: World, request: Obj, since: float, until: float) -> str:
     """Returns the packets of a time as ``backends/inside/on_node/capturing.py`` tells of them."""
-    found = list[bytes]()
-    for number, box in enumerate(asked["places"]):
-        for at, way, data in caught(world, box, since, until):
+    records = list[bytes]()
+    for number, container_id in enumerate(request["places"]):
+        for at, direction, data in captured(world, container_id, since, until):
             ports = struct.unpack_from("!HH", data, 20)
-            if not asked["port"] or (asked["port"] in ports and asked["protocol"] != "udp"):
-                kept = data[: asked["most"]]
-                found.append(RECORD.pack(number, way, int(at * 1e9), len(kept)) + kept)
-    return binascii.b2a_base64(zlib.compress(b"".join(found)), newline=False).decode()
+            if not request["port"] or (request["port"] in ports and request["protocol"] != "udp"):
+                truncated = data[: request["most"]]
+                records.append(RECORD.pack(number, direction, int(at * 1e9), len(truncated)) + truncated)
+    return binascii.b2a_base64(zlib.compress(b"".join(records)), newline=False).decode()

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 
 from backends.fake.engine_json import Obj, encode, hex_id, mac
 from backends.fake.http import HttpResponse
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 from backends.wire import rfc3339
 
 #: Limits in seconds, and the words below each, from github.com/docker/go-units HumanDuration.
@@ -28,14 +28,14 @@ _STEPS = (
 def human(seconds: float) -> str:
     """Words a span of time as the engine does."""
     s = int(max(0.0, seconds))
-    text = next(words for limit, words in _STEPS if s < limit)
+    text = next(template for limit, template in _STEPS if s < limit)
     h = int(s / 3600 + 0.5)
     return text.format(s=s, m=s // 60, h=h, d=h // 24, w=h // 168, mo=h // 720, y=h // 8760)
 
 
-def status(box: Obj, now: float) -> str:
+def status(container: Obj, now: float) -> str:
     """Returns the text of the ``Status`` column."""
-    state = box["State"]
+    state = container["State"]
     name: str = state["Status"]
     if name in ("running", "paused"):
         up = human(now - (rfc3339.parse(state["StartedAt"]) or now))
@@ -53,10 +53,10 @@ def status(box: Obj, now: float) -> str:
     return {"created": "Created", "removing": "Removal In Progress", "dead": "Dead"}.get(name, name)
 
 
-def container_row(box: Obj, now: float) -> Obj:
+def container_row(container: Obj, now: float) -> Obj:
     """Returns a row of ``GET /containers/json``."""
     ports = []
-    for spec, bindings in sorted((box["NetworkSettings"]["Ports"] or {}).items()):
+    for spec, bindings in sorted((container["NetworkSettings"]["Ports"] or {}).items()):
         number, _, protocol = spec.partition("/")
         for binding in bindings or [{}]:
             entry = {"PrivatePort": int(number), "Type": protocol or "tcp"}
@@ -64,19 +64,19 @@ def container_row(box: Obj, now: float) -> Obj:
                 entry |= {"IP": binding.get("HostIp", "0.0.0.0"), "PublicPort": int(binding["HostPort"])}
             ports.append(entry)
     return {
-        "Id": box["Id"],
-        "Names": [box["Name"]],
-        "Image": box["Config"]["Image"],
-        "ImageID": box["Image"],
-        "Command": " ".join([box["Path"], *box["Args"]]),
-        "Created": int(rfc3339.parse(box["Created"]) or 0),
+        "Id": container["Id"],
+        "Names": [container["Name"]],
+        "Image": container["Config"]["Image"],
+        "ImageID": container["Image"],
+        "Command": " ".join([container["Path"], *container["Args"]]),
+        "Created": int(rfc3339.parse(container["Created"]) or 0),
         "Ports": ports,
-        "Labels": box["Config"]["Labels"],
-        "State": box["State"]["Status"],
-        "Status": status(box, now),
-        "HostConfig": {"NetworkMode": box["HostConfig"]["NetworkMode"]},
-        "NetworkSettings": {"Networks": box["NetworkSettings"]["Networks"]},
-        "Mounts": box["Mounts"],
+        "Labels": container["Config"]["Labels"],
+        "State": container["State"]["Status"],
+        "Status": status(container, now),
+        "HostConfig": {"NetworkMode": container["HostConfig"]["NetworkMode"]},
+        "NetworkSettings": {"Networks": container["NetworkSettings"]["Networks"]},
+        "Mounts": container["Mounts"],
     }
 
 
@@ -85,22 +85,22 @@ def service_row(world: World, service: Obj, *, counts: bool) -> Obj:
     if not counts:
         return service
     tasks = world.tasks_of(service["ID"])
-    given = service["Spec"]["Mode"]
+    mode = service["Spec"]["Mode"]
     running = [t for t in tasks if t["Status"]["State"] == "running" and t["DesiredState"] == "running"]
-    wanted = [t for t in tasks if t["DesiredState"] == "running"]
+    desired_tasks = [t for t in tasks if t["DesiredState"] == "running"]
     slots = {t.get("Slot") for t in running}
-    desired = len(wanted)
-    if "Replicated" in given:
-        desired = given["Replicated"].get("Replicas", 1)
-    elif "ReplicatedJob" in given:
-        desired = given["ReplicatedJob"].get("MaxConcurrent", 1)
+    desired = len(desired_tasks)
+    if "Replicated" in mode:
+        desired = mode["Replicated"].get("Replicas", 1)
+    elif "ReplicatedJob" in mode:
+        desired = mode["ReplicatedJob"].get("MaxConcurrent", 1)
     completed = sum(t["Status"]["State"] == "complete" for t in tasks)
-    told = {
-        "RunningTasks": len(slots) if "Replicated" in given else len(running),
+    service_status = {
+        "RunningTasks": len(slots) if "Replicated" in mode else len(running),
         "DesiredTasks": desired,
-        "CompletedTasks": completed if "Job" in next(iter(given)) else 0,
+        "CompletedTasks": completed if "Job" in next(iter(mode)) else 0,
     }
-    return {**service, "ServiceStatus": told}
+    return {**service, "ServiceStatus": service_status}
 
 
 def network_row(network: Obj) -> Obj:
@@ -108,18 +108,18 @@ def network_row(network: Obj) -> Obj:
     return {**network, "Containers": {}}
 
 
-def network_inspect(world: World, host: Host, network: Obj, *, verbose: bool) -> Obj:
+def network_inspect(world: World, host: FakeHost, network: Obj, *, verbose: bool) -> Obj:
     """Returns ``GET /networks/ID`` as the engine of ``host`` knows it."""
     key, name = network["Id"], network["Name"]
     containers: Obj = {}
-    for box in host.containers.values():
-        end = box["NetworkSettings"]["Networks"].get(name)
-        if end and end["NetworkID"] == key and box["State"]["Running"]:
-            containers[box["Id"]] = {
-                "Name": box["Name"].removeprefix("/"),
-                "EndpointID": end["EndpointID"],
-                "MacAddress": end["MacAddress"],
-                "IPv4Address": f"{end['IPAddress']}/{end['IPPrefixLen']}" if end["IPAddress"] else "",
+    for container in host.containers.values():
+        endpoint = container["NetworkSettings"]["Networks"].get(name)
+        if endpoint and endpoint["NetworkID"] == key and container["State"]["Running"]:
+            containers[container["Id"]] = {
+                "Name": container["Name"].removeprefix("/"),
+                "EndpointID": endpoint["EndpointID"],
+                "MacAddress": endpoint["MacAddress"],
+                "IPv4Address": f"{endpoint['IPAddress']}/{endpoint['IPPrefixLen']}" if endpoint["IPAddress"] else "",
                 "IPv6Address": "",
             }
     containers |= host.stale.get(key, {})
@@ -172,20 +172,20 @@ def _services_on(world: World, network: Obj) -> Obj:
 def rows(
     world: World,
     kind: str,
-    things: Iterable[Obj],
+    objects: Iterable[Obj],
     key: Callable[[Obj], str],
     render: Callable[[Obj], Obj] | None = None,
     *,
-    keep: bool = True,
+    cache: bool = True,
 ) -> HttpResponse:
     """Returns a JSON array of ``things``; ``kind`` names the cache, ``keep`` tells whether a row may be cached."""
     parts = []
-    for thing in things:
-        mark = (kind, key(thing))
-        part = world.rendered.get(mark) if keep else None
+    for obj in objects:
+        cache_key = (kind, key(obj))
+        part = world.rendered.get(cache_key) if cache else None
         if part is None:
-            part = encode(render(thing) if render else thing)
-            if keep:
-                world.rendered[mark] = part
+            part = encode(render(obj) if render else obj)
+            if cache:
+                world.rendered[cache_key] = part
         parts.append(part)
     return HttpResponse(200, b"[" + b",".join(parts) + b"]\n")

@@ -21,14 +21,14 @@ class Scene:
     """Host name of the default engine."""
     orchestrator: Orchestrator = field(init=False)
     rollouts: Rollouts = field(init=False)
-    life: list[Callable[[], Coroutine[None, None, None]]] = field(default_factory=list)
+    background: list[Callable[[], Coroutine[None, None, None]]] = field(default_factory=list)
     alive: bool = False
     """True while no server runs its ``life``."""
 
     def __post_init__(self) -> None:
         self.orchestrator = Orchestrator(self.world)
         self.rollouts = Rollouts(self.orchestrator)
-        self.life.append(self.world.schedule.run)
+        self.background.append(self.world.schedule.run)
 
 
 #: All scenarios, with a sentence for ``--help``.
@@ -51,15 +51,15 @@ def open_scene(
 
     ``count`` containers and ``rate`` events a second are for ``synthetic`` only.
     """
-    from backends.fake.network_faults import OF_DEMO
+    from backends.fake.network_faults import DEMO_FAULTS
     from backends.fake.scenes import demo, hostile, small, synthetic
 
     if name not in SCENARIOS:
         raise ValueError(f"no scenario {name!r}; there are: {', '.join(SCENARIOS)}")
     world = World(clock or (FixedClock() if name == "quiet" else time.time), seed)
     if name in ("demo", "quiet"):
-        world.wrong.extend(OF_DEMO)
-        return demo.scene(world, living=name == "demo")
+        world.network_faults.extend(DEMO_FAULTS)
+        return demo.scene(world, live=name == "demo")
     if name == "hostile":
         return hostile.scene(world)
     if name == "synthetic":

@@ -5,29 +5,29 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 
-from backends.fake import boxes
-from backends.fake.engine_json import Obj, same
+from backends.fake import container_ops
+from backends.fake.engine_json import Obj, equivalent
 from backends.fake.make.storage import add_config
 from backends.fake.make.task import set_state
 from backends.fake.scenario import Scene
 from backends.fake.swarm import cluster
-from backends.fake.world import Host
+from backends.fake.world import FakeHost
 
 
-def begin(scene: Scene) -> None:
+def start(scene: Scene) -> None:
     """Schedules the first steps; each schedules the next."""
-    life = Life(scene)
-    life.after(0.8, life.crash_loop)
-    life.after(3.0, life.go_on_with_rollout)
-    life.every(11.0, life.probes)
-    life.every(17.0, life.flap)
-    life.every(23.0, life.visitor)
-    life.every(41.0, life.labels)
-    life.every(67.0, life.stored)
-    life.every(1.0, life.restart_rollout)
+    activity = DemoActivity(scene)
+    activity.after(0.8, activity.crash_loop)
+    activity.after(3.0, activity.resume_rollout)
+    activity.every(11.0, activity.probes)
+    activity.every(17.0, activity.flap)
+    activity.every(23.0, activity.visitor)
+    activity.every(41.0, activity.labels)
+    activity.every(67.0, activity.temporary_config)
+    activity.every(1.0, activity.restart_rollout)
 
 
-class Life:
+class DemoActivity:
     """Steps of the demo, all deterministic for a seed."""
 
     def __init__(self, scene: Scene) -> None:
@@ -65,7 +65,7 @@ class Life:
             elif state in ("starting", "ready") and desired in ("running", "ready"):
                 self.after(self.world.random.uniform(0.5, 4.0), lambda t=task: self.scene.orchestrator.wake(t))  # type: ignore[misc]
 
-    def go_on_with_rollout(self) -> None:
+    def resume_rollout(self) -> None:
         """Starts the second attempt of slot 4; the rest of shop_api follows."""
         service = self._service("shop_api")
         if service is None:
@@ -77,8 +77,10 @@ class Life:
                 set_state(self.world, task, "running")
             elif task["Slot"] == 4:
                 self.scene.orchestrator.end(task)
-        rest = sorted((t for t in live if not same(t["Spec"], template) and t["Slot"] > 4), key=lambda t: t["Slot"])
-        self.scene.rollouts.begin(service, pending=rest)
+        rest = sorted(
+            (t for t in live if not equivalent(t["Spec"], template) and t["Slot"] > 4), key=lambda t: t["Slot"]
+        )
+        self.scene.rollouts.start(service, pending=rest)
 
     def restart_rollout(self) -> None:
         """Updates shop_api to its other version, a minute after its last update."""
@@ -89,11 +91,11 @@ class Life:
         self._since_rollout += 1
         if self._since_rollout >= 60 and service.get("PreviousSpec"):
             self._since_rollout = 0
-            given = copy.deepcopy(service["PreviousSpec"])
-            given["Mode"] = copy.deepcopy(service["Spec"]["Mode"])
-            self.scene.rollouts.update(service, given)
+            spec = copy.deepcopy(service["PreviousSpec"])
+            spec["Mode"] = copy.deepcopy(service["Spec"]["Mode"])
+            self.scene.rollouts.update(service, spec)
 
-    def _running(self, host: Host, *, checked: bool) -> list[Obj]:
+    def _running(self, host: FakeHost, *, checked: bool) -> list[Obj]:
         return [
             c
             for c in host.containers.values()
@@ -103,8 +105,8 @@ class Life:
     def probes(self) -> None:
         """Runs health checks: three exec events each, which a list should hide."""
         for host in self.world.hosts.values():
-            for box in self._running(host, checked=True)[:2]:
-                boxes.probe(self.world, host, box)
+            for container in self._running(host, checked=True)[:2]:
+                container_ops.probe(self.world, host, container)
 
     def flap(self) -> None:
         """Makes one checked container unhealthy for five seconds."""
@@ -113,57 +115,57 @@ class Life:
         candidates = [b for b in self._running(host, checked=True) if "shop_api" not in b["Name"]]
         if not candidates:
             return
-        box = candidates[0]
-        boxes.set_health(self.world, host, box, "unhealthy", "connection refused")
+        container = candidates[0]
+        container_ops.set_health(self.world, host, container, "unhealthy", "connection refused")
 
-        def recovers() -> None:
-            if box["State"]["Running"]:
-                boxes.set_health(self.world, host, box, "healthy", "ok")
+        def recover() -> None:
+            if container["State"]["Running"]:
+                container_ops.set_health(self.world, host, container, "healthy", "ok")
 
-        self.after(5.0, recovers)
+        self.after(5.0, recover)
 
     def visitor(self) -> None:
         """Connects toolbox to myoverlaynetwork, and disconnects it; every other time it is restarted."""
         self._round += 1
         host = self.world.hosts["manager-1"]
-        box = next((c for c in host.containers.values() if c["Name"] == "/toolbox"), None)
+        container = next((c for c in host.containers.values() if c["Name"] == "/toolbox"), None)
         network = next((n for n in self.world.networks.values() if n["Name"] == "myoverlaynetwork"), None)
-        if box is None or network is None or not box["State"]["Running"]:
+        if container is None or network is None or not container["State"]["Running"]:
             return
         if self._round % 2:
-            boxes.stop(self.world, host, box)
-            self.after(2.0, lambda: boxes.start(self.world, host, box))
+            container_ops.stop(self.world, host, container)
+            self.after(2.0, lambda: container_ops.start(self.world, host, container))
             return
-        if "myoverlaynetwork" not in box["NetworkSettings"]["Networks"]:
-            boxes.connect(self.world, host, network, box, {})
+        if "myoverlaynetwork" not in container["NetworkSettings"]["Networks"]:
+            container_ops.connect(self.world, host, network, container, {})
 
-            def leaves() -> None:
-                if "myoverlaynetwork" in box["NetworkSettings"]["Networks"]:
-                    boxes.disconnect(self.world, host, network, box)
+            def disconnect() -> None:
+                if "myoverlaynetwork" in container["NetworkSettings"]["Networks"]:
+                    container_ops.disconnect(self.world, host, network, container)
 
-            self.after(9.0, leaves)
+            self.after(9.0, disconnect)
 
     def labels(self) -> None:
         """Adds and removes a label of manager-2."""
         node = self.world.nodes.get(self.world.hosts["manager-2"].node_id)
         if node is None:
             return
-        given = copy.deepcopy(node["Spec"])
-        if given["Labels"].pop("maintenance", None) is None:
-            given["Labels"]["maintenance"] = "planned"
-        cluster.update_node(self.world, self.scene.orchestrator, node, given)
+        spec = copy.deepcopy(node["Spec"])
+        if spec["Labels"].pop("maintenance", None) is None:
+            spec["Labels"]["maintenance"] = "planned"
+        cluster.update_node(self.world, self.scene.orchestrator, node, spec)
 
-    def stored(self) -> None:
+    def temporary_config(self) -> None:
         """Creates a config, and removes it a while later."""
         name = f"shop_nginx_v{3 + self._round}"
         if any(c["Spec"]["Name"] == name for c in self.world.configs.values()):
             return
-        made = add_config(self.world, name, "server { listen 8080; }\n", stack="shop")
-        self.world.tell_swarm("config", "create", made["ID"], {"name": name})
+        config = add_config(self.world, name, "server { listen 8080; }\n", stack="shop")
+        self.world.emit_swarm("config", "create", config["ID"], {"name": name})
 
-        def goes() -> None:
-            if self.world.configs.pop(made["ID"], None) is not None:
-                self.world.touch("config", made["ID"])
-                self.world.tell_swarm("config", "remove", made["ID"], {"name": name})
+        def remove() -> None:
+            if self.world.configs.pop(config["ID"], None) is not None:
+                self.world.touch("config", config["ID"])
+                self.world.emit_swarm("config", "remove", config["ID"], {"name": name})
 
-        self.after(30.0, goes)
+        self.after(30.0, remove)

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from types import TracebackType
 
-from backends.fake.api import Api, Counters, resolve
+from backends.fake.api import Api, RequestCounters, resolve
 from backends.fake.faults import Faults
 from backends.fake.http import (
     Hijack,
@@ -22,9 +22,9 @@ from backends.fake.http import (
     HttpResponse,
     Reply,
     Stream,
-    answer,
     chunk,
     head,
+    json_response,
     read_request,
 )
 from backends.fake.make.network import add_builtin_networks
@@ -42,7 +42,7 @@ from backends.fake.routes import (  # noqa: F401  each registers its handlers
     streams,
 )
 from backends.fake.scenario import Scene, open_scene
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 _LOG = logging.getLogger(__name__)
 _VERSIONED = re.compile(r"^/v(\d+)\.(\d+)(/.*)$")
@@ -67,7 +67,7 @@ class FakeServer:
         api: str = "",
         count: int = 100,
         rate: float = 0.0,
-        engine: Host | None = None,
+        engine: FakeHost | None = None,
     ) -> None:
         self.scene = (
             open_scene(scenario, clock=clock, seed=seed, count=count, rate=rate)
@@ -78,14 +78,14 @@ class FakeServer:
         host = engine or self.world.hosts[node or self.scene.host]
         if api:
             host.api = api
-        self.api = Api(self.world, host, self.scene.orchestrator, self.scene.rollouts, self._guest)
+        self.api = Api(self.world, host, self.scene.orchestrator, self.scene.rollouts, self._start_standalone)
         self.faults = Faults()
         self._folder: str | None = None
         self._path = str(path) if path is not None else ""
         self._server: asyncio.AbstractServer | None = None
-        self._life: list[asyncio.Task[None]] = []
-        self._decided: list[asyncio.Task[None]] = []
-        self.guests: dict[tuple[str, str], FakeServer] = {}
+        self._background: list[asyncio.Task[None]] = []
+        self._pending_changes: list[asyncio.Task[None]] = []
+        self.child_servers: dict[tuple[str, str], FakeServer] = {}
         """Engines of other nodes by name, and of machines outside of the swarm by name and address."""
         self._connections: dict[asyncio.Task[None], asyncio.StreamWriter] = {}
 
@@ -95,7 +95,7 @@ class FakeServer:
         return self._path
 
     @property
-    def counters(self) -> Counters:
+    def counters(self) -> RequestCounters:
         """Requests and bytes by path."""
         return self.api.counters
 
@@ -116,7 +116,7 @@ class FakeServer:
         await self.listen()
         if not self.scene.alive:
             self.scene.alive = True
-            self._life = [asyncio.create_task(step()) for step in self.scene.life]
+            self._background = [asyncio.create_task(step()) for step in self.scene.background]
 
     async def listen(self) -> None:
         """Starts accepting connections."""
@@ -146,15 +146,15 @@ class FakeServer:
 
     async def stop(self) -> None:
         """Ends the server and removes its socket."""
-        for guest in self.guests.values():
-            await guest.stop()
-        self.guests.clear()
-        for task in (*self._life, *self._decided):
+        for child in self.child_servers.values():
+            await child.stop()
+        self.child_servers.clear()
+        for task in (*self._background, *self._pending_changes):
             task.cancel()
-        await asyncio.gather(*self._life, *self._decided, return_exceptions=True)
-        if self._life:
+        await asyncio.gather(*self._background, *self._pending_changes, return_exceptions=True)
+        if self._background:
             self.scene.alive = False
-        self._life = []
+        self._background = []
         await self.hang_up()
         if self._folder is not None:
             shutil.rmtree(self._folder, ignore_errors=True)
@@ -162,21 +162,21 @@ class FakeServer:
 
     async def engine_of(self, node: str) -> str:
         """The socket of another node's engine, started when first asked for."""
-        if (node, "") not in self.guests:
-            self.guests[node, ""] = FakeServer(self.scene, node=node)
-            await self.guests[node, ""].start()
-        return self.guests[node, ""].socket_path
+        if (node, "") not in self.child_servers:
+            self.child_servers[node, ""] = FakeServer(self.scene, node=node)
+            await self.child_servers[node, ""].start()
+        return self.child_servers[node, ""].socket_path
 
-    async def _guest(self, name: str, address: str) -> str:
+    async def _start_standalone(self, name: str, address: str) -> str:
         """Implements ``Api.guest``. A second machine with the name of a node is another one."""
-        guest = self.guests.get((name, address))
-        if guest is None:
-            host = Host(name, address)
+        child = self.child_servers.get((name, address))
+        if child is None:
+            host = FakeHost(name, address)
             host.info.update({"NCPU": 4, "MemTotal": 8 * GIB, "_network_plugins": [], "_slow": name == "slow"})
             add_builtin_networks(self.world, host, swarm=False)
-            guest = self.guests[name, address] = FakeServer(self.scene, engine=host)
-            await guest.start()
-        return guest.socket_path
+            child = self.child_servers[name, address] = FakeServer(self.scene, engine=host)
+            await child.start()
+        return child.socket_path
 
     # -- connections ---------------------------------------------------------------------------------------
 
@@ -185,7 +185,7 @@ class FakeServer:
         assert task is not None
         self._connections[task] = writer
         try:
-            while await self._one(reader, writer):
+            while await self._handle_request(reader, writer):
                 pass
         except (ConnectionError, asyncio.CancelledError):
             pass
@@ -195,7 +195,7 @@ class FakeServer:
             del self._connections[task]
             writer.transport.abort() if writer.is_closing() else writer.close()
 
-    async def _one(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+    async def _handle_request(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
         """Answers one request; returns whether the connection can take another."""
         request = await read_request(reader)
         if request is None:
@@ -205,10 +205,10 @@ class FakeServer:
             self._strip_version(request)
             path, call = resolve(request)
             if not path.startswith("/_fake"):
-                self.counters.note(path, request=True)
+                self.counters.record(path, request=True)
             fault = self.faults.take(request.path)
             if fault is not None and fault.kind == "hang":
-                await self._until_gone(reader, self.faults.hang())
+                await self._until_disconnect(reader, self.faults.hang())
                 return False
             if fault is not None and fault.kind == "refuse":
                 return False
@@ -216,54 +216,54 @@ class FakeServer:
                 raise HttpError(500, fault.message)
             if fault is not None and fault.kind == "undecided":
                 self.world.quorum = False
-                self._decide_later(call)
+                self._apply_on_quorum(call)
                 raise HttpError(500, f"rpc error: code = Unknown desc = {LOST_LEADER}")
             reply = await call(self.api)
             if fault is not None:
                 await self._send_broken(writer, reply, fault.kind)
                 return False
         except HttpError as problem:
-            reply = answer({"message": str(problem)}, problem.status)
+            reply = json_response({"message": str(problem)}, problem.status)
         except Exception as error:
             # a bug of the simulation must look like an error of the engine, not end the demo
             _LOG.exception("%s %s", request.method, request.path)
-            reply = answer({"message": f"simulation: {error!r}"}, 500)
+            reply = json_response({"message": f"simulation: {error!r}"}, 500)
         if isinstance(reply, HttpResponse):
             await self._send(request, writer, path, reply)
             return request.headers.get("connection", "").lower() != "close"
         if isinstance(reply, Stream):
-            await self._until_gone(reader, self._stream(writer, path, reply))
+            await self._until_disconnect(reader, self._stream(writer, path, reply))
         else:
             await reply.run(reader, writer)
         return False
 
-    def _decide_later(self, call: Callable[[Api], Awaitable[Reply]]) -> None:
+    def _apply_on_quorum(self, call: Callable[[Api], Awaitable[Reply]]) -> None:
         """Applies an undecided change once more than half of the managers are back."""
 
-        async def do() -> None:
+        async def apply() -> None:
             await call(self.api)
 
-        def look() -> None:
+        def poll() -> None:
             if self.world.quorum:
-                self._decided.append(asyncio.create_task(do()))
+                self._pending_changes.append(asyncio.create_task(apply()))
             else:
-                self.world.schedule.after(0.05, look)
+                self.world.schedule.after(0.05, poll)
 
-        self.world.schedule.after(0.0, look)
+        self.world.schedule.after(0.0, poll)
 
     def _strip_version(self, request: HttpRequest) -> None:
-        found = _VERSIONED.match(request.path)
-        if not found:
+        match = _VERSIONED.match(request.path)
+        if not match:
             return
-        asked = (int(found[1]), int(found[2]))
-        request.version, request.path = f"{found[1]}.{found[2]}", found[3]
+        requested = (int(match[1]), int(match[2]))
+        request.version, request.path = f"{match[1]}.{match[2]}", match[3]
         highest = tuple(int(part) for part in self.api.host.api.split("."))
-        if asked > highest:
+        if requested > highest:
             raise HttpError(
                 400,
                 f"client version {request.version} is too new. Maximum supported API version is {self.api.host.api}",
             )
-        if asked < (1, 24):
+        if requested < (1, 24):
             raise HttpError(
                 400,
                 f"client version {request.version} is too old. Minimum supported API version is 1.24, "
@@ -287,7 +287,7 @@ class FakeServer:
         body = b"" if bodiless or request.method == "HEAD" else reply.body
         writer.write(head(reply.status, headers))
         writer.write(body)
-        self.counters.note(path, len(body))
+        self.counters.record(path, len(body))
         await writer.drain()
 
     async def _stream(self, writer: asyncio.StreamWriter, path: str, reply: Stream) -> None:
@@ -296,7 +296,7 @@ class FakeServer:
         async with contextlib.aclosing(reply.parts) as parts:  # type: ignore[type-var]
             async for part in parts:
                 if part:
-                    self.counters.note(path, len(part))
+                    self.counters.record(path, len(part))
                     writer.write(chunk(part))
                     await writer.drain()
         writer.write(chunk(b""))
@@ -314,15 +314,15 @@ class FakeServer:
         writer.write(body)
         await writer.drain()
 
-    async def _until_gone(self, reader: asyncio.StreamReader, work: object) -> None:
+    async def _until_disconnect(self, reader: asyncio.StreamReader, work: object) -> None:
         """Runs ``work`` until it ends or the client hangs up."""
         task = asyncio.ensure_future(work)  # type: ignore[call-overload]
-        gone = asyncio.ensure_future(reader.read(1))
+        disconnected = asyncio.ensure_future(reader.read(1))
         try:
-            await asyncio.wait({task, gone}, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait({task, disconnected}, return_when=asyncio.FIRST_COMPLETED)
             if task.done():
                 task.result()
         finally:
-            for part in (task, gone):
+            for part in (task, disconnected):
                 part.cancel()
-            await asyncio.gather(task, gone, return_exceptions=True)
+            await asyncio.gather(task, disconnected, return_exceptions=True)

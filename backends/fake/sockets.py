@@ -8,10 +8,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from backends.fake.ends import is_up
+from backends.fake.endpoints import is_up
 from backends.fake.engine_json import Obj
 from backends.fake.make.container import pid_of
-from backends.fake.network_faults import WHOLE, carried
+from backends.fake.network_faults import DELIVERED, overlay_stages
 from backends.fake.world import World
 from backends.watcher.reports import ID_LENGTH, SocketChanges
 
@@ -33,14 +33,14 @@ _LISTENS = {
 OUTSIDE, OUTSIDE_NAME = "203.0.113.77", "pay.example.com"
 _ESTABLISHED, _CONNECTING, _TIME_WAIT = 1, 2, 6
 #: Seconds for which a closed connection is still listed.
-_WAITS = 60
+_TIME_WAIT_SECONDS = 60
 
 
-class _Call(NamedTuple):
+class _Flow(NamedTuple):
     """Connections between two services; an empty name is the outside."""
 
     caller: str
-    called: str
+    callee: str
     port: int
     network: str
     held: int
@@ -50,40 +50,40 @@ class _Call(NamedTuple):
     """Slot that two of three connections end at; 0 spreads them."""
     direct: bool = False
     """Whether the caller resolves the tasks themselves, not the virtual address."""
-    once: bool = False
+    resolves_once: bool = False
     """Whether it keeps their addresses while an update replaces them."""
 
 
-_CALLS = (
-    _Call("", "edge_traefik", 443, "ingress", 46, 2),
-    _Call("", "edge_traefik", 80, "ingress", 15),
-    _Call("", "webapp1", 80, "ingress", 9, 7),
-    _Call("edge_traefik", "shop_web", 8080, "edge_public", 54, 5),
-    _Call("edge_traefik", "observe_grafana", 3000, "edge_public", 2),
-    _Call("shop_web", "shop_api", 8080, "shop_frontend", 89, 2, slot=6, direct=True, once=True),
-    _Call("shop_api", "shop_postgres", 5432, "shop_backend", 56, 20),
-    _Call("shop_api", "", 443, "shop_frontend", 4, 9),
-    _Call("shop_worker", "shop_postgres", 5432, "shop_backend", 4),
-    _Call("observe_grafana", "observe_prometheus", 9090, "observe_metrics", 1, 15),
-    _Call("observe_prometheus", "shop_api", 8080, "shop_backend", 8, 2, direct=True),
-    _Call("observe_prometheus", "observe_node-exporter", 9100, "observe_metrics", 6, direct=True),
-    _Call("webapp1", "mysql", 3306, "myoverlaynetwork", 5, 4),
+_FLOWS = (
+    _Flow("", "edge_traefik", 443, "ingress", 46, 2),
+    _Flow("", "edge_traefik", 80, "ingress", 15),
+    _Flow("", "webapp1", 80, "ingress", 9, 7),
+    _Flow("edge_traefik", "shop_web", 8080, "edge_public", 54, 5),
+    _Flow("edge_traefik", "observe_grafana", 3000, "edge_public", 2),
+    _Flow("shop_web", "shop_api", 8080, "shop_frontend", 89, 2, slot=6, direct=True, resolves_once=True),
+    _Flow("shop_api", "shop_postgres", 5432, "shop_backend", 56, 20),
+    _Flow("shop_api", "", 443, "shop_frontend", 4, 9),
+    _Flow("shop_worker", "shop_postgres", 5432, "shop_backend", 4),
+    _Flow("observe_grafana", "observe_prometheus", 9090, "observe_metrics", 1, 15),
+    _Flow("observe_prometheus", "shop_api", 8080, "shop_backend", 8, 2, direct=True),
+    _Flow("observe_prometheus", "observe_node-exporter", 9100, "observe_metrics", 6, direct=True),
+    _Flow("webapp1", "mysql", 3306, "myoverlaynetwork", 5, 4),
 )
 
 
-class _End(NamedTuple):
+class _TaskEndpoint(NamedTuple):
     """A running task on a network."""
 
-    box: str
+    container_id: str
     host: str
     slot: int
     address: str
 
 
-class Connection(NamedTuple):
+class FakeConnection(NamedTuple):
     """One end of a connection, as the kernel of its node has it."""
 
-    box: str
+    container_id: str
     local: str
     port: int
     remote: str
@@ -97,43 +97,44 @@ def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
     if host is None:
         return {}
     rows = connections(world, now)
-    found = {"": SocketChanges(listens=(("tcp", _socket("0.0.0.0", 22)), ("tcp", _socket("0.0.0.0", 7946))))}
-    for key, box in host.containers.items():
-        if box["State"]["Running"]:
+    by_container = {"": SocketChanges(listens=(("tcp", _socket("0.0.0.0", 22)), ("tcp", _socket("0.0.0.0", 7946))))}
+    for key, container in host.containers.items():
+        if container["State"]["Running"]:
             ports = [
-                ("tcp", _socket("0.0.0.0" if port > 0 else "127.0.0.1", abs(port))) for port in listens(world, box)
+                ("tcp", _socket("0.0.0.0" if port > 0 else "127.0.0.1", abs(port)))
+                for port in listens(world, container)
             ]
             new = [
-                ("tcp", _socket(one.local, one.port), _socket(one.remote, one.remote_port), one.state)
-                for one in rows.get(key, ())
-                if one.state != _CONNECTING  # the program on a node tells of no attempts
+                ("tcp", _socket(conn.local, conn.port), _socket(conn.remote, conn.remote_port), conn.state)
+                for conn in rows.get(key, ())
+                if conn.state != _CONNECTING  # the program on a node tells of no attempts
             ]
-            found[key[:ID_LENGTH]] = SocketChanges(listens=tuple(ports), new=tuple(new))
-    return found
+            by_container[key[:ID_LENGTH]] = SocketChanges(listens=tuple(ports), new=tuple(new))
+    return by_container
 
 
-def connections(world: World, now: float) -> dict[str, list[Connection]]:
+def connections(world: World, now: float) -> dict[str, list[FakeConnection]]:
     """Returns the ends of all connections by container."""
-    return _all(world, world.changes, int(now))
+    return _cached_connections(world, world.changes, int(now))
 
 
 @functools.lru_cache(maxsize=2)
-def _all(world: World, changes: int, now: int) -> dict[str, list[Connection]]:
-    found: dict[str, list[Connection]] = defaultdict(list)
-    for number, call in enumerate(_CALLS):
-        for one in _connections(world, call, 33_000 + 1_000 * number, now):
-            found[one.box].append(one)
-    return found
+def _cached_connections(world: World, changes: int, now: int) -> dict[str, list[FakeConnection]]:
+    by_container: dict[str, list[FakeConnection]] = defaultdict(list)
+    for number, flow in enumerate(_FLOWS):
+        for conn in _connections(world, flow, 33_000 + 1_000 * number, now):
+            by_container[conn.container_id].append(conn)
+    return by_container
 
 
-def listens(world: World, box: Obj) -> tuple[int, ...]:
+def listens(world: World, container: Obj) -> tuple[int, ...]:
     """Returns the TCP ports on which a container's program listens; negative ones on its own loopback only."""
-    image = box["Config"]["Image"].partition("@")[0].partition(":")[0]
+    image = container["Config"]["Image"].partition("@")[0].partition(":")[0]
     if image in _LISTENS:
         return _LISTENS[image]
-    service = world.services.get(box["Config"]["Labels"].get("com.docker.swarm.service.id", ""), {})
-    wanted = [one["TargetPort"] for one in (service.get("Endpoint") or {}).get("Ports") or ()]
-    return (*wanted, *(int(port.partition("/")[0]) for port in box["NetworkSettings"]["Ports"] or ()))
+    service = world.services.get(container["Config"]["Labels"].get("com.docker.swarm.service.id", ""), {})
+    target_ports = [one["TargetPort"] for one in (service.get("Endpoint") or {}).get("Ports") or ()]
+    return (*target_ports, *(int(port.partition("/")[0]) for port in container["NetworkSettings"]["Ports"] or ()))
 
 
 def bridge_address(container_id: str) -> str:
@@ -142,90 +143,90 @@ def bridge_address(container_id: str) -> str:
     return f"172.18.{pid >> 8}.{pid & 255}"
 
 
-def _connections(world: World, call: _Call, first: int, now: int) -> Iterator[Connection]:
+def _connections(world: World, flow: _Flow, first: int, now: int) -> Iterator[FakeConnection]:
     """Both ends of the connections of a call; their source ports begin at ``first``."""
-    network = next((key for key, one in world.networks.items() if one["Name"] == call.network), "")
-    callers, called = _ends(world, call.caller, network), _ends(world, call.called, network)
-    if call.once:
-        past = _replaced(world, call.called, network)
-        called = sorted([*past, *(one for one in called if one.slot not in {old.slot for old in past})], key=_by_slot)
-    if (call.caller and not callers) or (call.called and not called):
+    network = next((key for key, one in world.networks.items() if one["Name"] == flow.network), "")
+    callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
+    if flow.resolves_once:
+        past = _replaced(world, flow.callee, network)
+        callees = sorted([*past, *(one for one in callees if one.slot not in {old.slot for old in past})], key=_by_slot)
+    if (flow.caller and not callers) or (flow.callee and not callees):
         return
-    virtual = "" if call.direct else _virtual(world, call.called, network)
+    virtual = "" if flow.direct else _virtual_ip(world, flow.callee, network)
     up = [host.name for host in world.hosts.values() if is_up(world, host)]
-    entered = [(host, address) for (key, host), address in world.balancers.items() if key == network and host in up]
-    favourite = next((end for end in called if call.slot and end.slot == call.slot), None)
-    closed = range((now - _WAITS) // call.pause, now // call.pause) if call.pause else ()
-    ports = [(first + number, number, _ESTABLISHED) for number in range(call.held)]
+    balancers = [(host, address) for (key, host), address in world.balancers.items() if key == network and host in up]
+    favourite = next((end for end in callees if flow.slot and end.slot == flow.slot), None)
+    closed = range((now - _TIME_WAIT_SECONDS) // flow.pause, now // flow.pause) if flow.pause else ()
+    ports = [(first + number, number, _ESTABLISHED) for number in range(flow.held)]
     ports += [(first + 200 + number % 800, number, _TIME_WAIT) for number in closed]
     for port, number, state in ports:
         caller = callers[number % len(callers)] if callers else None
-        target = called[number % len(called)] if called else None
+        target = callees[number % len(callees)] if callees else None
         if favourite is not None:  # every caller has connections to it, and to others
             turn, other = divmod(number, 3)
             caller = callers[turn % len(callers)]
-            target = favourite if other else called[turn // len(callers) % len(called)]
+            target = favourite if other else callees[turn // len(callers) % len(callees)]
         remote = (virtual or target.address) if target is not None else OUTSIDE
-        entry = caller.host if caller is not None else entered[number % len(entered)][0]
-        if target is not None and not _answers(world, network, entry, target):
+        entry = caller.host if caller is not None else balancers[number % len(balancers)][0]
+        if target is not None and not _reachable(world, network, entry, target):
             if caller is not None and state == _ESTABLISHED:
-                yield Connection(caller.box, caller.address, port, remote, call.port, _CONNECTING)
+                yield FakeConnection(caller.container_id, caller.address, port, remote, flow.port, _CONNECTING)
             continue
         if caller is not None:
             # Outward it goes through the node's own bridge.
-            local = caller.address if target is not None else bridge_address(caller.box)
-            yield Connection(caller.box, local, port, remote, call.port, state)
+            local = caller.address if target is not None else bridge_address(caller.container_id)
+            yield FakeConnection(caller.container_id, local, port, remote, flow.port, state)
         if target is not None and (caller is None or state == _ESTABLISHED):
             # Behind a virtual address or the mesh, the balancer of the node that was entered stands for the caller.
-            balancer = next((address for host, address in entered if caller and host == caller.host), "")
-            source = entered[number % len(entered)][1] if caller is None else caller.address
+            balancer = next((address for host, address in balancers if caller and host == caller.host), "")
+            source = balancers[number % len(balancers)][1] if caller is None else caller.address
             source = balancer if caller is not None and virtual and balancer else source
-            yield Connection(target.box, target.address, call.port, source, port, state)
+            yield FakeConnection(target.container_id, target.address, flow.port, source, port, state)
 
 
-def _ends(world: World, name: str, network: str) -> list[_End]:
+def _task_endpoints(world: World, name: str, network: str) -> list[_TaskEndpoint]:
     """The running tasks of a service that are on a network, by slot."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), None)
-    found = []
+    endpoints = []
     for task in world.tasks_of(service["ID"]) if service is not None else ():
         host = world.host_of(task.get("NodeID", ""))
-        box = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
+        container_id = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
         if host is None or task["Status"]["State"] != "running" or task["DesiredState"] != "running":
             continue
-        for one in task.get("NetworksAttachments") or ():
-            if one["Network"]["ID"] == network and box in host.containers:
-                address = one["Addresses"][0].partition("/")[0]
-                found.append(_End(box, host.name, task.get("Slot", 0), address))
-    return sorted(found, key=_by_slot)
+        for attachment in task.get("NetworksAttachments") or ():
+            if attachment["Network"]["ID"] == network and container_id in host.containers:
+                address = attachment["Addresses"][0].partition("/")[0]
+                endpoints.append(_TaskEndpoint(container_id, host.name, task.get("Slot", 0), address))
+    return sorted(endpoints, key=_by_slot)
 
 
-def _by_slot(end: _End) -> tuple[int, str]:
+def _by_slot(end: _TaskEndpoint) -> tuple[int, str]:
     return end.slot, end.host
 
 
-def _answers(world: World, network: str, caller: str, target: _End) -> bool:
+def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -> bool:
     """Tells whether packets of a caller's node reach a task, and its answers come back."""
-    if not target.box:
+    if not target.container_id:
         return False
-    ends = world.hosts[caller], world.hosts[target.host]
-    return all(carried(world, *way, world.networks[network]) == WHOLE for way in (ends, ends[::-1]))
+    hosts = world.hosts[caller], world.hosts[target.host]
+    return all(overlay_stages(world, *pair, world.networks[network]) == DELIVERED for pair in (hosts, hosts[::-1]))
 
 
-def _replaced(world: World, name: str, network: str) -> list[_End]:
+def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
     """The addresses of tasks that an update which still runs has replaced; no container has them any more."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
-    found = {}
+    by_slot = {}
     for task in world.tasks_of(service["ID"]) if update.get("State") == "updating" else ():
         if task["Status"]["State"] == "shutdown" and task["Status"]["Timestamp"] >= update["StartedAt"]:
-            for one in task.get("NetworksAttachments") or ():
-                address = one["Addresses"][0].partition("/")[0]
-                if one["Network"]["ID"] == network and address not in taken:
-                    found[task["Slot"]] = _End("", "", task["Slot"], address)
-    return list(found.values())
+            for attachment in task.get("NetworksAttachments") or ():
+                address = attachment["Addresses"][0].partition("/")[0]
+                if attachment["Network"]["ID"] == network and address not in taken:
+                    by_slot[task["Slot"]] = _TaskEndpoint("", "", task["Slot"], address)
+    return list(by_slot.values())
 
 
-def _virtual(world: World, name: str, network: str) -> str:
+def _virtual_ip(world: World, name: str, network: str) -> str:
     """The virtual address of a service on a network; empty with DNS round robin."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), None)
     addresses = ((service or {}).get("Endpoint") or {}).get("VirtualIPs") or ()

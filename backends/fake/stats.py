@@ -13,19 +13,19 @@ _SECOND = 1_000_000_000
 NO_LIMIT = 33_500_000_000
 
 
-def sample(world: World, box: Obj, number: int, at: float | None = None) -> Obj:
+def sample(world: World, container: Obj, number: int, at: float | None = None) -> Obj:
     """Returns sample ``number`` of a stream, as of now or of another time. Usage varies around the values of the
     image's profile."""
-    profile = profile_of(box["Config"]["Image"])
-    if not box["State"]["Running"]:
+    profile = profile_of(container["Config"]["Image"])
+    if not container["State"]["Running"]:
         return {
             "read": "0001-01-01T00:00:00Z",
-            "id": box["Id"],
-            "name": box["Name"],
+            "id": container["Id"],
+            "name": container["Name"],
             "cpu_stats": {},
             "memory_stats": {},
         }
-    phase = int(box["Id"][:4], 16)
+    phase = int(container["Id"][:4], 16)
     now = world.now() if at is None else at
 
     def used(at: float) -> int:
@@ -33,7 +33,7 @@ def sample(world: World, box: Obj, number: int, at: float | None = None) -> Obj:
         return int((at % 10_000_000 + swing) * profile.cpu / 100 * _SECOND)
 
     memory = (profile.memory << 20) + int(math.sin(now / 11 + phase) * (1 << 20))
-    limit = box["HostConfig"]["Memory"] or NO_LIMIT
+    limit = container["HostConfig"]["Memory"] or NO_LIMIT
     moved = now % 1_000_000
     return {
         "read": world.stamp(),
@@ -60,10 +60,10 @@ def sample(world: World, box: Obj, number: int, at: float | None = None) -> Obj:
                 "rx_dropped": 0,
                 "tx_dropped": 0,
             }
-            for i in range(len(box["NetworkSettings"]["Networks"]))
+            for i in range(len(container["NetworkSettings"]["Networks"]))
         },
-        "name": box["Name"],
-        "id": box["Id"],
+        "name": container["Name"],
+        "id": container["Id"],
     }
 
 

@@ -98,13 +98,13 @@ class ThreadedFakeServer:
             raise RuntimeError("the server was not started")
         done: Future[_T] = Future()
 
-        def inside() -> None:
+        def run_in_loop() -> None:
             try:
                 done.set_result(function(self.server))
             except BaseException as error:
                 done.set_exception(error)
 
-        self._loop.call_soon_threadsafe(inside)
+        self._loop.call_soon_threadsafe(run_in_loop)
         while True:
             try:
                 return done.result(timeout=1.0)

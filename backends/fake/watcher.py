@@ -16,17 +16,17 @@ from backends.fake.threaded import ThreadedFakeServer
 from backends.model.load import ID_LENGTH
 from backends.watcher.by_docker import counters
 from backends.watcher.reports import (
-    Counters,
+    ContainerCounters,
     Hello,
     LoadReport,
     NodeCounters,
-    Report,
     SocketChanges,
     TrafficReport,
-    Wanted,
+    WatcherMessage,
+    WatchRequest,
 )
 
-_read_wanted = msgspec.json.Decoder(Wanted).decode
+_read_wanted = msgspec.json.Decoder(WatchRequest).decode
 _GIB = 1 << 30
 _T = TypeVar("_T")
 
@@ -38,10 +38,10 @@ class FakeWatcher:
 
     def __init__(self, server: ThreadedFakeServer, node_id: str) -> None:
         self._server, self._node_id = server, node_id
-        self._wanted = Wanted()
-        self._told = asyncio.Event()
+        self._request = WatchRequest()
+        self._request_changed = asyncio.Event()
         self._greeted = False
-        self._known: dict[str, int] = {}
+        self._cpu_times: dict[str, int] = {}
         """CPU time of each container so far."""
         self._busy = 0
         self._sockets: dict[str, SocketChanges] = {}
@@ -50,24 +50,24 @@ class FakeWatcher:
     async def read(self) -> bytes:
         if not self._greeted:
             self._greeted = True
-            return _line(Report(hello=Hello("python")))
+            return _line(WatcherMessage(hello=Hello("python")))
         if self._round > 1:
-            await asyncio.sleep(self._wanted.load or self._wanted.traffic or 1.0)
-        while not (self._wanted.load or self._wanted.traffic):
-            self._told.clear()
-            await self._told.wait()
+            await asyncio.sleep(self._request.load or self._request.traffic or 1.0)
+        while not (self._request.load or self._request.traffic):
+            self._request_changed.clear()
+            await self._request_changed.wait()
         if self._round == 1:
             await asyncio.sleep(0.5)
         self._round += 1
         lines = b""
-        if self._wanted.load:
-            lines += _line(Report(load=await self._ask(self._load)))
-        if self._wanted.traffic:
-            lines += _line(Report(traffic=await self._ask(self._traffic)))
+        if self._request.load:
+            lines += _line(WatcherMessage(load=await self._call_server(self._load)))
+        if self._request.traffic:
+            lines += _line(WatcherMessage(traffic=await self._call_server(self._traffic)))
         return lines
 
-    async def _ask(self, what: Callable[[FakeServer], _T]) -> _T:
-        return await asyncio.to_thread(self._server.call, what)
+    async def _call_server(self, function: Callable[[FakeServer], _T]) -> _T:
+        return await asyncio.to_thread(self._server.call, function)
 
     def _load(self, server: FakeServer) -> LoadReport:
         world = server.world
@@ -76,17 +76,18 @@ class FakeWatcher:
         at = time.monotonic()
         node = world.nodes.get(self._node_id, {}).get("Description", {}).get("Resources", {})
         cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))
-        boxes = [box for box in host.containers.values() if box["State"]["Running"]]
+        running = [box for box in host.containers.values() if box["State"]["Running"]]
         changed = {
-            box["Id"][:ID_LENGTH]: _counters(counters(sample(world, box, 1, at), 33_500_000_000), box) for box in boxes
+            container["Id"][:ID_LENGTH]: _counters(counters(sample(world, container, 1, at), 33_500_000_000), container)
+            for container in running
         }
-        gone = tuple(self._known.keys() - changed.keys())
-        self._busy += sum(one.cpu - self._known.get(id, one.cpu) for id, one in changed.items())
-        self._known = {id: one.cpu for id, one in changed.items()}
+        gone = tuple(self._cpu_times.keys() - changed.keys())
+        self._busy += sum(one.cpu - self._cpu_times.get(id, one.cpu) for id, one in changed.items())
+        self._cpu_times = {id: one.cpu for id, one in changed.items()}
         used = sum(one.memory for one in changed.values()) + 2 * _GIB
         return LoadReport(
             time.monotonic(),
-            self._wanted.load,
+            self._request.load,
             0.4,
             NodeCounters(self._busy / 1e9, cores, memory, min(memory, used), 98 * _GIB, 37 * _GIB),
             changed,
@@ -94,23 +95,25 @@ class FakeWatcher:
         )
 
     def _traffic(self, server: FakeServer) -> TrafficReport:
-        found = sockets(server.world, self._node_id, server.world.now())
+        current = sockets(server.world, self._node_id, server.world.now())
         changed: dict[str, SocketChanges] = {}
-        for id, now in found.items():
+        for id, now in current.items():
             before = self._sockets.get(id, SocketChanges())
-            ends, known = {row[:3] for row in now.new}, {row[:3] for row in before.new}
-            new = tuple(row for row in now.new if row[:3] not in known)
+            current_keys, previous_keys = {row[:3] for row in now.new}, {row[:3] for row in before.new}
+            new = tuple(row for row in now.new if row[:3] not in previous_keys)
             listens = now.listens if now.listens != before.listens else None
-            changed[id] = msgspec.structs.replace(now, listens=listens, new=new, gone=tuple(known - ends))
-        gone, self._sockets = tuple(self._sockets.keys() - found.keys()), found
-        return TrafficReport(time.monotonic(), self._wanted.traffic, 1.1, changed, gone)
+            changed[id] = msgspec.structs.replace(
+                now, listens=listens, new=new, gone=tuple(previous_keys - current_keys)
+            )
+        gone, self._sockets = tuple(self._sockets.keys() - current.keys()), current
+        return TrafficReport(time.monotonic(), self._request.traffic, 1.1, changed, gone)
 
     async def write(self, data: bytes) -> None:
         """Takes what is wanted; the program itself, which comes first, is not run."""
         for row in data.split(b"\n"):
             if row.startswith(b"{"):
-                self._wanted = _read_wanted(row)
-                self._told.set()
+                self._request = _read_wanted(row)
+                self._request_changed.set()
 
     async def write_eof(self) -> None:
         """Ignored: ``close`` ends it."""
@@ -125,11 +128,11 @@ class FakeWatcher:
         """Nothing runs."""
 
 
-def _counters(found: Counters, box: dict[str, object]) -> Counters:
-    limits = box["HostConfig"]
+def _counters(values: ContainerCounters, container: dict[str, object]) -> ContainerCounters:
+    limits = container["HostConfig"]
     assert isinstance(limits, dict)
-    return msgspec.structs.replace(found, cpu_limit=int(limits.get("NanoCpus") or 0) / 1e7)
+    return msgspec.structs.replace(values, cpu_limit=int(limits.get("NanoCpus") or 0) / 1e7)
 
 
-def _line(report: Report) -> bytes:
+def _line(report: WatcherMessage) -> bytes:
     return msgspec.json.encode(report) + b"\n"

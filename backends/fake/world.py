@@ -24,11 +24,11 @@ Failing = list[tuple[str, int, str]]
 #: Changes the answer of a host to a question about its networks.
 NetworkFault = Callable[[str, str, Obj], None]
 #: States of tasks that have no address any more, though they still name it.
-_OVER = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
+_TERMINAL_STATES = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
 
 
 @dataclass(eq=False)
-class Host:
+class FakeHost:
     """Machine with an engine."""
 
     name: str
@@ -73,7 +73,7 @@ class World:
         self.networks: dict[str, Obj] = {}
         self.configs: dict[str, Obj] = {}
         self.secrets: dict[str, Obj] = {}
-        self.hosts: dict[str, Host] = {}
+        self.hosts: dict[str, FakeHost] = {}
         self.quorum = True
         self.event_rate = 0.0
         """Events a second in a synthetic world."""
@@ -84,17 +84,17 @@ class World:
         """True if container rows may be cached too, although their ages then stand still (benchmarks)."""
         self.balancers: dict[tuple[str, str], str] = {}
         """Load balancer addresses by network ID and host name."""
-        self._given: dict[str, int] = {}
+        self._last_allocated: dict[str, int] = {}
         """The address that each swarm network gave out last: the next one is after it."""
-        self.ears: dict[str, list[Any]] = defaultdict(list)
+        self.sniffers: dict[str, list[Any]] = defaultdict(list)
         """Those who hear the packets of overlays, by host name; see ``inside``."""
-        self.wrong: list[NetworkFault] = []
+        self.network_faults: list[NetworkFault] = []
         """What is wrong with its networks; see ``network_faults``."""
         self.index = 48_000
         self.changes = 0
         """Counts calls of ``touch``: what was worked out of the world holds while it stays the same."""
         self._last_nano = 0
-        self._made = 0
+        self._id_count = 0
 
     # -- time and identity ---------------------------------------------------------------------------------
 
@@ -104,8 +104,8 @@ class World:
 
     def new_id(self, seed: str) -> str:
         """Returns an unused swarm ID, the same on every run."""
-        self._made += 1
-        return swarm_id(f"{seed}/{self._made}")
+        self._id_count += 1
+        return swarm_id(f"{seed}/{self._id_count}")
 
     def next_index(self) -> int:
         """Returns the next raft index, which becomes an object's version."""
@@ -125,11 +125,11 @@ class World:
         elif kind == "service":
             self.rendered.pop(("counts", key), None)
 
-    def changed(self, kind: str, thing: Obj) -> None:
+    def changed(self, kind: str, obj: Obj) -> None:
         """Sets the next version and time of change of a swarm object."""
-        thing["Version"] = {"Index": self.next_index()}
-        thing["UpdatedAt"] = self.stamp()
-        self.touch(kind, thing["ID"])
+        obj["Version"] = {"Index": self.next_index()}
+        obj["UpdatedAt"] = self.stamp()
+        self.touch(kind, obj["ID"])
 
     def table(self, kind: str) -> dict[str, Obj]:
         """Returns the swarm objects of a kind: ``node service task config secret``."""
@@ -138,26 +138,26 @@ class World:
 
     def find(self, kind: str, ref: str) -> Obj:
         """Finds a swarm object by ID, name or unique head of an ID. Raises ``HttpError`` 404 in the engine's words."""
-        found = pick(self.table(kind), ref, lambda o: swarm_name(kind, o))
-        if found is None:
+        obj = pick(self.table(kind), ref, lambda o: swarm_name(kind, o))
+        if obj is None:
             raise HttpError(404, f"{kind} {ref} not found")
-        return found
+        return obj
 
-    def find_network(self, host: Host, ref: str) -> Obj:
+    def find_network(self, host: FakeHost, ref: str) -> Obj:
         """Finds a network by ID, name or head of an ID, as ``host`` sees it. Raises ``HttpError`` 404."""
-        found = pick({**self.networks, **host.networks}, ref, lambda n: str(n["Name"]))
-        if found is None:
+        network = pick({**self.networks, **host.networks}, ref, lambda n: str(n["Name"]))
+        if network is None:
             raise HttpError(404, f"network {ref} not found")
-        return found
+        return network
 
-    def find_container(self, host: Host, ref: str) -> Obj:
+    def find_container(self, host: FakeHost, ref: str) -> Obj:
         """Finds a container of ``host`` by ID, name or head of an ID. Raises ``HttpError`` 404."""
-        found = pick(host.containers, ref.removeprefix("/"), lambda c: str(c["Name"]).removeprefix("/"))
-        if found is None:
+        container = pick(host.containers, ref.removeprefix("/"), lambda c: str(c["Name"]).removeprefix("/"))
+        if container is None:
             raise HttpError(404, f"No such container: {ref}")
-        return found
+        return container
 
-    def host_of(self, node_id: str) -> Host | None:
+    def host_of(self, node_id: str) -> FakeHost | None:
         return next((h for h in self.hosts.values() if h.node_id == node_id), None)
 
     def tasks_of(self, service_id: str) -> list[Obj]:
@@ -185,27 +185,29 @@ class World:
                 if vip["NetworkID"] == network_id:
                     used.add(vip["Addr"].partition("/")[0])
         for task in self.tasks.values():
-            for attachment in () if task["Status"]["State"] in _OVER else task.get("NetworksAttachments") or ():
+            for attachment in (
+                () if task["Status"]["State"] in _TERMINAL_STATES else task.get("NetworksAttachments") or ()
+            ):
                 if attachment["Network"]["ID"] == network_id:
                     used.update(a.partition("/")[0] for a in attachment["Addresses"])
         return used
 
-    def address(self, network_id: str, wanted: str = "") -> str | None:
+    def address(self, network_id: str, requested: str = "") -> str | None:
         """Returns a free address of a swarm network in CIDR form; ``None`` if it is full or has no subnet."""
         configs = self.networks[network_id]["IPAM"].get("Config") or []
         if not configs:
             return None
         subnet = ipaddress.ip_network(configs[0]["Subnet"])
-        if wanted:
-            return f"{wanted}/{subnet.prefixlen}"
+        if requested:
+            return f"{requested}/{subnet.prefixlen}"
         used = self.taken(network_id) | {configs[0].get("Gateway", "")}
         scope = ipaddress.ip_network(configs[0].get("IPRange") or configs[0]["Subnet"])
-        first, room = int(scope.network_address) + 1, scope.num_addresses - 2
-        begin = self._given.get(network_id, first - 1) + 1 - first
-        for number in (first + (begin + n) % room for n in range(room)):
-            if (found := str(ipaddress.ip_address(number))) not in used:
-                self._given[network_id] = number
-                return f"{found}/{subnet.prefixlen}"
+        first, capacity = int(scope.network_address) + 1, scope.num_addresses - 2
+        start = self._last_allocated.get(network_id, first - 1) + 1 - first
+        for number in (first + (start + n) % capacity for n in range(capacity)):
+            if (candidate := str(ipaddress.ip_address(number))) not in used:
+                self._last_allocated[network_id] = number
+                return f"{candidate}/{subnet.prefixlen}"
         return None
 
     # -- events --------------------------------------------------------------------------------------------
@@ -226,66 +228,74 @@ class World:
             "timeNano": nano,
         }
 
-    def tell(self, host: Host, type_: str, action: str, key: str, **attributes: str) -> None:
+    def emit(self, host: FakeHost, type_: str, action: str, key: str, **attributes: str) -> None:
         """Adds an event of one engine."""
         host.bus.publish(_stamped(host, self._event(type_, action, key, attributes, "local")))
 
-    def tell_container(self, host: Host, box: Obj, action: str, **more: str) -> None:
+    def emit_container(self, host: FakeHost, container: Obj, action: str, **more: str) -> None:
         """Adds a container event, with image, name and labels as the engine adds them."""
-        host.bus.publish(_stamped(host, self._event("container", action, box["Id"], _about(box) | more, "local")))
-        self.touch("container", box["Id"])
+        host.bus.publish(
+            _stamped(
+                host, self._event("container", action, container["Id"], _event_attributes(container) | more, "local")
+            )
+        )
+        self.touch("container", container["Id"])
 
-    def tell_swarm(self, type_: str, action: str, key: str, attributes: Mapping[str, str]) -> None:
+    def emit_swarm(self, type_: str, action: str, key: str, attributes: Mapping[str, str]) -> None:
         """Adds an event of the swarm, which every manager's engine reports."""
-        self._tell_managers(self._event(type_, action, key, attributes, "swarm"))
+        self._emit_to_managers(self._event(type_, action, key, attributes, "swarm"))
 
-    def tell_past(self, type_: str, action: str, key: str, ago: float, attributes: Mapping[str, str]) -> None:
+    def emit_past(self, type_: str, action: str, key: str, ago: float, attributes: Mapping[str, str]) -> None:
         """Adds an event of the swarm from ``ago`` seconds before now; call in order of time."""
-        self._tell_managers(self._event(type_, action, key, attributes, "swarm", ago))
+        self._emit_to_managers(self._event(type_, action, key, attributes, "swarm", ago))
 
-    def tell_past_container(self, host: Host, box: Obj, action: str, ago: float, more: Mapping[str, str]) -> None:
+    def emit_past_container(
+        self, host: FakeHost, container: Obj, action: str, ago: float, more: Mapping[str, str]
+    ) -> None:
         """Adds a past container event; keeps the ring in order of time."""
-        event = self._event("container", action, box["Id"], {**_about(box), **more}, "local", ago)
-        ring = sorted([*host.bus.ring, event], key=lambda e: int(e["timeNano"]))
-        host.bus.ring.clear()
-        host.bus.ring.extend(ring)
+        event = self._event(
+            "container", action, container["Id"], {**_event_attributes(container), **more}, "local", ago
+        )
+        ordered = sorted([*host.bus.buffer, event], key=lambda e: int(e["timeNano"]))
+        host.bus.buffer.clear()
+        host.bus.buffer.extend(ordered)
 
-    def _tell_managers(self, event: Obj) -> None:
+    def _emit_to_managers(self, event: Obj) -> None:
         for host in self.hosts.values():
             node = self.nodes.get(host.node_id)
             if node and node["Spec"]["Role"] == "manager" and node["Status"]["State"] == "ready":
                 host.bus.publish(event)
 
 
-def _stamped(host: Host, event: Obj) -> Obj:
+def _stamped(host: FakeHost, event: Obj) -> Obj:
     """Stamps an event by the clock of its engine."""
     nano = event["timeNano"] + int(host.ahead * 1e9)
     return event | {"time": nano // 1_000_000_000, "timeNano": nano} if host.ahead else event
 
 
-def _about(box: Obj) -> dict[str, str]:
+def _event_attributes(container: Obj) -> dict[str, str]:
     return {
-        **box["Config"]["Labels"],
-        "image": box["Config"]["Image"],
-        "name": box["Name"].removeprefix("/"),
+        **container["Config"]["Labels"],
+        "image": container["Config"]["Image"],
+        "name": container["Name"].removeprefix("/"),
     }
 
 
-def swarm_name(kind: str, thing: Obj) -> str:
+def swarm_name(kind: str, obj: Obj) -> str:
     """Returns the name by which the API finds a swarm object."""
     if kind == "node":
-        return str(thing["Description"]["Hostname"])
+        return str(obj["Description"]["Hostname"])
     if kind == "task":
-        return str(thing["ID"])
-    return str(thing["Spec"]["Name"])
+        return str(obj["ID"])
+    return str(obj["Spec"]["Name"])
 
 
 def pick(table: Mapping[str, Obj], ref: str, name: Callable[[Obj], str]) -> Obj | None:
     """Finds an object by ID, then by name, then by a unique head of an ID."""
     if ref in table:
         return table[ref]
-    for thing in table.values():
-        if name(thing) == ref:
-            return thing
-    heads = [thing for key, thing in table.items() if ref and key.startswith(ref)]
-    return heads[0] if len(heads) == 1 else None
+    for obj in table.values():
+        if name(obj) == ref:
+            return obj
+    matches = [obj for key, obj in table.items() if ref and key.startswith(ref)]
+    return matches[0] if len(matches) == 1 else None

@@ -8,7 +8,7 @@ from enum import StrEnum
 from backends.redaction import redacted_text
 
 
-class Cause(StrEnum):
+class FaultCause(StrEnum):
     """Causes by the names that scripts see; the order is by where they are, not by rank."""
 
     # names
@@ -69,7 +69,7 @@ class Cause(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Where:
+class FaultLocation:
     """Place of a fault, in names: a node, and for a way its two ends."""
 
     node: str = ""
@@ -82,15 +82,15 @@ class Where:
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class NetworkFault:
     """What is wrong, how that is known, and what mends it."""
 
-    cause: Cause
-    sentence: str
-    where: Where = Where()
-    mend: str = ""
+    cause: FaultCause
+    message: str
+    where: FaultLocation = FaultLocation()
+    fix: str = ""
     """Command to copy; empty where no command does it."""
-    mend_on: str = ""
+    fix_on: str = ""
     """Name of the node to run it on; empty for a manager."""
     evidence: tuple[str, ...] = ()
     networks: frozenset[str] = frozenset()
@@ -99,11 +99,11 @@ class Fault:
     """The container's address that it is about; empty for all."""
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "sentence", redacted_text(self.sentence))
+        object.__setattr__(self, "sentence", redacted_text(self.message))
         object.__setattr__(self, "evidence", tuple(map(redacted_text, self.evidence)))
 
     @property
-    def place(self) -> str:
+    def location_text(self) -> str:
         """Where it is, in a few words: a node, or both ends of a way."""
         ends = filter(None, (self.where.source, self.where.target))
         return self.where.node or " → ".join(ends) or "swarm"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
-from backends.change.network.subnets import Route, free, overlapping, pools, read, taken
-from backends.faults.fault import Cause, Fault, Where
-from backends.faults.view import View
+from backends.change.network.subnets import SubnetRoute, free_subnets, overlapping, pools, read, used_subnets
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.view import NetworkState
 from backends.model import Network
 from backends.quoting import command_line
 from backends.state.health import network_health
@@ -15,11 +15,11 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 
 
-def faults(view: View) -> Iterator[Fault]:
+def faults(view: NetworkState) -> Iterator[NetworkFault]:
     """Finds subnets that overlap, pools that are used up, and addresses with two owners."""
     routes = _routes(view)
-    known = taken(view.snapshot, routes)
-    index, told = relations(view.snapshot), set[frozenset[str]]()
+    in_use = used_subnets(view.snapshot, routes)
+    index, reported = relations(view.snapshot), set[frozenset[str]]()
     for network in view.snapshot.networks.values():
         if not network.is_swarm or network.driver not in ("overlay", "") or network.config_only:
             continue
@@ -28,13 +28,13 @@ def faults(view: View) -> Iterator[Fault]:
             continue
         health = network_health(network, index.addresses(network))
         if health.word == "failing":
-            yield Fault(
-                Cause.NO_ADDRESSES,
+            yield NetworkFault(
+                FaultCause.NO_ADDRESSES,
                 f"{network.name} has no free address: {health.reason}.",
-                Where(),
+                FaultLocation(),
                 command_line(
                     "docker network create -d overlay --subnet",
-                    str(next(iter(free(known, pools(view.snapshot, True))), "SUBNET")),
+                    str(next(iter(free_subnets(in_use, pools(view.snapshot, True))), "SUBNET")),
                     f"{network.name}-2",
                 ),
                 "",
@@ -43,15 +43,15 @@ def faults(view: View) -> Iterator[Fault]:
             )
         for text in network.subnets:
             subnet = read(text)
-            for other in overlapping(subnet, known) if subnet is not None else ():
+            for other in overlapping(subnet, in_use) if subnet is not None else ():
                 pair = frozenset((network.id, other.network.id if other.network is not None else str(other.subnet)))
-                if other.network is network or pair in told:
+                if other.network is network or pair in reported:
                     continue
-                told.add(pair)
-                yield Fault(
-                    Cause.SUBNET_OVERLAP,
-                    f"{network.name} has {text}, and so has {other.what}: its containers do not reach what is there.",
-                    Where(other.routes[0].node if other.routes else ""),
+                reported.add(pair)
+                yield NetworkFault(
+                    FaultCause.SUBNET_OVERLAP,
+                    f"{network.name} has {text}, and so has {other.used_by}: its containers do not reach what is there.",
+                    FaultLocation(other.routes[0].node if other.routes else ""),
                     "",
                     "",
                     (f"{other.subnet} overlaps {text}", "another --subnet for the network ends it"),
@@ -60,35 +60,35 @@ def faults(view: View) -> Iterator[Fault]:
     yield from _duplicates(view)
 
 
-def _routes(view: View) -> list[Route]:
+def _routes(view: NetworkState) -> list[SubnetRoute]:
     """Returns the routes of the nodes, without those of docker's own bridges."""
-    found = []
+    routes = []
     for node_id, node in view.nodes.items():
         bridges = {one.name for one in node.interfaces if one.kind == "bridge"}
         for route in node.routes:
             if route.interface not in bridges:
-                found.append(Route(route.to, view.name(node_id), route.interface, node_id, not route.gateway))
-    return found
+                routes.append(SubnetRoute(route.to, view.name(node_id), route.interface, node_id, not route.gateway))
+    return routes
 
 
-def _without_subnet(view: View, network: Network) -> Fault:
+def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
     """Returns the fault of an overlay that the swarm could not give a subnet: the engine tells no reason."""
-    room = free(taken(view.snapshot), pools(view.snapshot, True))
-    if room:
-        return Fault(
-            Cause.SUBNET_OVERLAP,
+    available = free_subnets(used_subnets(view.snapshot), pools(view.snapshot, True))
+    if available:
+        return NetworkFault(
+            FaultCause.SUBNET_OVERLAP,
             f"{network.name} got no subnet, since the one asked for overlaps another network's: its tasks stay New.",
-            Where(),
+            FaultLocation(),
             command_line("docker network rm", network.name)
-            + command_line("; docker network create -d overlay --subnet", str(room[0]), network.name),
+            + command_line("; docker network create -d overlay --subnet", str(available[0]), network.name),
             "",
             ("its address plan is empty, though the swarm has free subnets",),
             frozenset({network.id}),
         )
-    return Fault(
-        Cause.NO_ADDRESSES,
+    return NetworkFault(
+        FaultCause.NO_ADDRESSES,
         f"{network.name} got no subnet: the swarm's address pools are used up, and its tasks stay New.",
-        Where(),
+        FaultLocation(),
         "docker network prune",
         "",
         ("its address plan is empty",),
@@ -96,30 +96,30 @@ def _without_subnet(view: View, network: Network) -> Fault:
     )
 
 
-def _duplicates(view: View) -> Iterator[Fault]:
+def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:
     """Finds addresses of overlays that two containers have."""
     owners: dict[str, list[str]] = {}
     for node_id, node in view.nodes.items():
         for name, address, _ in node.held:
             if "-" not in name and "_" not in name:  # else a network's own or a load balancer's
                 owners.setdefault(address, []).append(view.name(node_id))
-    twice = {address: nodes for address, nodes in owners.items() if len(nodes) > 1}
-    if not twice:
+    duplicates = {address: nodes for address, nodes in owners.items() if len(nodes) > 1}
+    if not duplicates:
         return
     for network in view.snapshot.networks.values():
         subnets = [subnet for text in network.subnets if network.driver == "overlay" and (subnet := read(text))]
-        for address, nodes in twice.items():
+        for address, nodes in duplicates.items():
             if any(ip_address(address) in subnet for subnet in subnets):
                 yield duplicate(network, address, nodes)
 
 
-def duplicate(network: Network, address: str, nodes: list[str]) -> Fault:
+def duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
     """Returns the fault of an address with several owners."""
-    places = listing(sorted(set(nodes)))
-    return Fault(
-        Cause.DUPLICATE_ADDRESS,
-        f"{len(nodes)} containers on {places} have {address} in {network.name}: packets reach one of them by luck.",
-        Where(nodes[0] if len(set(nodes)) == 1 else ""),
+    node_names = listing(sorted(set(nodes)))
+    return NetworkFault(
+        FaultCause.DUPLICATE_ADDRESS,
+        f"{len(nodes)} containers on {node_names} have {address} in {network.name}: packets reach one of them by luck.",
+        FaultLocation(nodes[0] if len(set(nodes)) == 1 else ""),
         "",
         "",
         ("an address that was set by hand is not known to the swarm", "start the container anew that has it so"),

@@ -5,37 +5,41 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from backends.faults.fault import Cause, Fault, Where
-from backends.faults.view import View
-from backends.inside import answers
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.view import NetworkState
+from backends.inside import responses
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
 #: Kernel modules without which a swarm carries nothing, and what needs them.
-_LOST = {
+_REQUIRED_MODULES = {
     "vxlan": "overlays between nodes need it",
     "ip_vs": "virtual IPs and ports published through the mesh need it",
 }
 #: Names that docker gives to the node's end of a container's interface.
-_DOCKERS = re.compile(r"veth[0-9a-f]{7}")
+_DOCKER_VETH = re.compile(r"veth[0-9a-f]{7}")
 #: Programs that hold published ports for docker.
-_HOLDERS = frozenset({"dockerd", "docker-proxy", "rootlesskit", "com.docker.backend"})
+_DOCKER_PROCESSES = frozenset({"dockerd", "docker-proxy", "rootlesskit", "com.docker.backend"})
 _RULE = re.compile(r"(?P<table>\S+) \[(?P<packets>\d+):\d+\] -A (?P<chain>\S+) (?P<rest>.*)")
 
 
-def faults(view: View) -> Iterator[Fault]:
+def faults(view: NetworkState) -> Iterator[NetworkFault]:
     """Finds what is wrong with each node."""
-    for one in view.snapshot.nodes.values():
-        if one.state == "down":
-            why = f": {one.message}" if one.message else ""
-            yield Fault(Cause.NODE_DOWN, f"{view.name(one.id)} is down{why}.", Where(view.name(one.id)))
+    for swarm_node in view.snapshot.nodes.values():
+        if swarm_node.state == "down":
+            why = f": {swarm_node.message}" if swarm_node.message else ""
+            yield NetworkFault(
+                FaultCause.NODE_DOWN,
+                f"{view.name(swarm_node.id)} is down{why}.",
+                FaultLocation(view.name(swarm_node.id)),
+            )
     for node_id, why in view.hung.items():
         name = view.name(node_id)
-        yield Fault(
-            Cause.ENGINE_HUNG,
+        yield NetworkFault(
+            FaultCause.ENGINE_HUNG,
             f"The engine of {name} does not answer, and no name is found in its containers.",
-            Where(name),
+            FaultLocation(name),
             "systemctl restart docker",
             name,
             (why,),
@@ -44,10 +48,10 @@ def faults(view: View) -> Iterator[Fault]:
     for node_id, node in view.nodes.items():
         name = view.name(node_id)
         if not node.forwards:
-            yield Fault(
-                Cause.FORWARDING_OFF,
+            yield NetworkFault(
+                FaultCause.FORWARDING_OFF,
                 f"{name} forwards no packets: its containers do not reach the outside, nor does it reach their ports.",
-                Where(name),
+                FaultLocation(name),
                 "sysctl -w net.ipv4.ip_forward=1",
                 name,
                 ("net.ipv4.ip_forward is 0",),
@@ -58,35 +62,39 @@ def faults(view: View) -> Iterator[Fault]:
         for link in node.interfaces:
             # Nobody has the other end while a container starts or ends.
             held = any(peer == link.index for _, _, peer in node.held)
-            if _DOCKERS.fullmatch(link.name) and not link.master and held:
+            if _DOCKER_VETH.fullmatch(link.name) and not link.master and held:
                 bridge, address = _bridge(node, link)
-                yield Fault(
-                    Cause.INTERFACE_TAKEN_OVER,
+                yield NetworkFault(
+                    FaultCause.INTERFACE_TAKEN_OVER,
                     f"{link.name} on {name} is plugged into no bridge: the container behind it{address} is cut off.",
-                    Where(name),
+                    FaultLocation(name),
                     command_line("ip link set", link.name, "master", bridge) if bridge else "",
                     name,
                     ("another program has taken it, such as NetworkManager: mark veth* unmanaged there",),
                 )
 
 
-def _bridge(node: answers.Node, lost: answers.Interface) -> tuple[str, str]:
+def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:
     """Returns the bridge that an interface was plugged into, and the address behind it: the bridge is in its subnet."""
     for _, address, peer in node.held:
-        for one in node.interfaces:
-            if peer == lost.index and one.kind == "bridge" and any(_within(address, text) for text in one.addresses):
-                return one.name, f", {address},"
+        for link in node.interfaces:
+            if (
+                peer == detached.index
+                and link.kind == "bridge"
+                and any(_within(address, text) for text in link.addresses)
+            ):
+                return link.name, f", {address},"
     return "", ""
 
 
-def _modules(view: View) -> Iterator[Fault]:
-    for module, lost in _LOST.items():
+def _modules(view: NetworkState) -> Iterator[NetworkFault]:
+    for module, needed_by in _REQUIRED_MODULES.items():
         lacking = [view.name(id) for id, node in view.nodes.items() if module in node.missing]
         if lacking:
-            yield Fault(
-                Cause.KERNEL_MODULE,
-                f"The kernel of {listing(sorted(lacking))} has no {module}: {lost}.",
-                Where(lacking[0] if len(lacking) == 1 else ""),
+            yield NetworkFault(
+                FaultCause.KERNEL_MODULE,
+                f"The kernel of {listing(sorted(lacking))} has no {module}: {needed_by}.",
+                FaultLocation(lacking[0] if len(lacking) == 1 else ""),
                 command_line("modprobe", module),
                 lacking[0] if len(lacking) == 1 else "each of them",
                 ("it is neither loaded nor among the modules of the running kernel",),
@@ -96,51 +104,55 @@ def _modules(view: View) -> Iterator[Fault]:
 def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
     """Yields table, packets so far, chain and the rest of each rule."""
     for text in texts:
-        found = _RULE.fullmatch(text)
-        if found:
-            yield found["table"], int(found["packets"]), found["chain"], found["rest"]
+        match = _RULE.fullmatch(text)
+        if match:
+            yield match["table"], int(match["packets"]), match["chain"], match["rest"]
 
 
 def delete_rule(table: str, chain: str, rule: str) -> str:
     """Returns the command that deletes a rule. The quotes of ``iptables-save`` are not those of a shell, which would
     run a ``$(…)`` in a comment."""
-    words = (
+    args = (
         re.sub(r"\\(.)", r"\1", quoted) or plain for quoted, plain in re.findall(r'"((?:[^"\\]|\\.)*+)"|(\S+)', rule)
     )
-    return command_line("iptables", *(("-t", table) if table else ()), "-D", chain, *words)
+    return command_line("iptables", *(("-t", table) if table else ()), "-D", chain, *args)
 
 
-def stopping(texts: Iterable[str], port: str, source: str = "") -> list[str]:
+def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[str]:
     """Returns the commands that take away the rules that stop a port, such as ``7946 tcp``, or ``ESP``, which has none;
     only those that packets have met, and that are meant for one sender or all."""
     number, _, protocol = port.partition(" ")
-    found = []
+    commands = []
     for table, packets, chain, rest in rules(texts):
-        which = f"-p {protocol}" in rest and f"--dport {number} " in rest if protocol else "-p esp" in rest
-        whole = "-p " not in rest and source and f"-s {source}" in rest
-        mine = "-s " not in rest or not source or f"-s {source}" in rest
-        if packets and (whole or (which and mine)) and ("-j DROP" in rest or "-j REJECT" in rest):
-            found.append(delete_rule("" if table == "filter" else table, chain, rest))
-    return found
+        matches_port = f"-p {protocol}" in rest and f"--dport {number} " in rest if protocol else "-p esp" in rest
+        blocks_source = "-p " not in rest and source and f"-s {source}" in rest
+        matches_source = "-s " not in rest or not source or f"-s {source}" in rest
+        if (
+            packets
+            and (blocks_source or (matches_port and matches_source))
+            and ("-j DROP" in rest or "-j REJECT" in rest)
+        ):
+            commands.append(delete_rule("" if table == "filter" else table, chain, rest))
+    return commands
 
 
-def opening(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
+def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
     """Returns the commands that let a sender's packets in at a node with these rules: they take away those that stop
     them. Where none is found though packets ``arrived``, or only what is allowed comes in, a new one lets them in; else
     no command on the node helps."""
     texts = tuple(texts)
-    found = dict.fromkeys(line for port in ports for line in stopping(texts, port, source))
-    if found or not (arrived or any(text.startswith("filter :INPUT DROP") for text in texts)):
-        return "; ".join(found)
+    deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))
+    if deletions or not (arrived or any(text.startswith("filter :INPUT DROP") for text in texts)):
+        return "; ".join(deletions)
     lines = []
     for port in ports:
         number, _, protocol = port.partition(" ")
-        which = (protocol, *(("-s", source) if source else ()), "--dport", number) if protocol else ("esp",)
-        lines.append(command_line("iptables -I INPUT -p", *which, "-j", "ACCEPT"))
+        match_args = (protocol, *(("-s", source) if source else ()), "--dport", number) if protocol else ("esp",)
+        lines.append(command_line("iptables -I INPUT -p", *match_args, "-j", "ACCEPT"))
     return "; ".join(lines)
 
 
-def _lost_rules(view: View, node_id: str, node: answers.Node) -> Iterator[Fault]:
+def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
     """Finds a packet filter without the way into docker's chains."""
     engine = view.snapshot.engines.get(node_id) or view.snapshot.engine
     if not node.rules or (engine is not None and engine.firewall.startswith("nftables")):
@@ -151,44 +163,44 @@ def _lost_rules(view: View, node_id: str, node: answers.Node) -> Iterator[Fault]
     jumps = {(table, chain) for table, _, chain, rest in rules(node.rules) if "-j DOCKER" in rest}
     lacking = [
         what
-        for what, there in (
+        for what, present in (
             ("nat PREROUTING does not lead to DOCKER", ("nat", "PREROUTING") in jumps),
             ("filter FORWARD does not lead to docker's rules", ("filter", "FORWARD") in jumps),
         )
-        if not there
+        if not present
     ]
     if lacking:
         name = view.name(node_id)
-        yield Fault(
-            Cause.DOCKER_RULES_LOST,
+        yield NetworkFault(
+            FaultCause.DOCKER_RULES_LOST,
             f"{name} has lost docker's rules in its packet filter: published ports and the way out are dead there.",
-            Where(name),
+            FaultLocation(name),
             "systemctl restart docker",
             name,
             (*lacking, "a reload of the firewall does that"),
         )
 
 
-def _publishes(view: View, node_id: str) -> bool:
+def _publishes(view: NetworkState, node_id: str) -> bool:
     return any(not port.node_ids or node_id in port.node_ids for port in relations(view.snapshot).ports)
 
 
-def _stale_ports(view: View, node_id: str, node: answers.Node) -> Iterator[Fault]:
+def _stale_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
     """Finds rules that send a port to an address that nobody has any more."""
-    here = {address for _, address, _ in node.held}
-    here |= {address.partition("/")[0] for one in node.interfaces for address in one.addresses}
+    local_addresses = {address for _, address, _ in node.held}
+    local_addresses |= {address.partition("/")[0] for one in node.interfaces for address in one.addresses}
     bridges = [one for one in node.interfaces if one.kind == "bridge"]
     for table, packets, chain, rest in rules(node.rules):
         to = re.search(r"--dport (\d+) .*-j DNAT --to-destination ([\d.]+)(?::(\d+))?", rest)
-        if table != "nat" or to is None or to[2] in here or not node.held:
+        if table != "nat" or to is None or to[2] in local_addresses or not node.held:
             continue
         if not any(_within(to[2], address) for one in bridges for address in one.addresses):
             continue  # not a container's
         name = view.name(node_id)
-        yield Fault(
-            Cause.STALE_PORT_RULE,
+        yield NetworkFault(
+            FaultCause.STALE_PORT_RULE,
             f"{name} still sends port {to[1]} to {to[2]}, which no container has any more.",
-            Where(name),
+            FaultLocation(name),
             delete_rule(table, chain, rest),
             name,
             (f"{packets} packets went there", command_line("iptables -t nat -S", chain)),
@@ -204,26 +216,38 @@ def _within(address: str, subnet: str) -> bool:
         return False
 
 
-def _taken_ports(view: View, node_id: str, node: answers.Node) -> Iterator[Fault]:
+def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
     """Finds programs on a port that the swarm needs there."""
     name, swarm = view.name(node_id), view.snapshot.swarm
     data = swarm.data_path_port if swarm is not None else 4789
     published = {(port.port, port.protocol): port.name for port in relations(view.snapshot).ports if port.service_id}
-    for one in node.sockets:
-        if not one.process or one.process in _HOLDERS or one.local.startswith("127."):
+    for listener in node.sockets:
+        if not listener.process or listener.process in _DOCKER_PROCESSES or listener.local.startswith("127."):
             continue
-        if (one.port, one.protocol) == (data, "udp"):
-            sentence = f"{one.process} on {name} has UDP {data}, which the swarm's overlays need."
-        elif (one.port, one.protocol) in published:
-            whose = published[one.port, one.protocol]
-            sentence = (
-                f"{one.process} on {name} has port {one.port}, which {whose} publishes: one of them is not heard."
-            )
+        if (listener.port, listener.protocol) == (data, "udp"):
+            message = f"{listener.process} on {name} has UDP {data}, which the swarm's overlays need."
+        elif (listener.port, listener.protocol) in published:
+            publisher = published[listener.port, listener.protocol]
+            message = f"{listener.process} on {name} has port {listener.port}, which {publisher} publishes: one of them is not heard."
         else:
             continue
-        yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (command_line("ss -lnp sport =", f":{one.port}"),))
+        yield NetworkFault(
+            FaultCause.PORT_CLASH,
+            message,
+            FaultLocation(name),
+            "",
+            "",
+            (command_line("ss -lnp sport =", f":{listener.port}"),),
+        )
     for link in node.interfaces:
         # One that is down has no port. Docker makes each of its own here, and moves it away some milliseconds later.
         if link.kind == "vxlan" and link.port == data and link.up:
-            sentence = f"{link.name} on {name} uses UDP {data} too, the port of the swarm's overlays."
-            yield Fault(Cause.PORT_CLASH, sentence, Where(name), "", "", (command_line("ip -d link show", link.name),))
+            message = f"{link.name} on {name} uses UDP {data} too, the port of the swarm's overlays."
+            yield NetworkFault(
+                FaultCause.PORT_CLASH,
+                message,
+                FaultLocation(name),
+                "",
+                "",
+                (command_line("ip -d link show", link.name),),
+            )

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.faults import between, networks, node, virtual
-from backends.faults.fault import Fault
-from backends.faults.view import View
+from backends.faults import networks, node, peers, virtual
+from backends.faults.fault import NetworkFault
+from backends.faults.view import NetworkState
 
 
-def faults(view: View) -> tuple[Fault, ...]:
+def faults(view: NetworkState) -> tuple[NetworkFault, ...]:
     """Returns what is wrong, each fault once."""
     return tuple(dict.fromkeys(_all(view)))
 
 
-def _all(view: View) -> Iterator[Fault]:
+def _all(view: NetworkState) -> Iterator[NetworkFault]:
     yield from node.faults(view)
-    yield from between.faults(view)
+    yield from peers.faults(view)
     yield from virtual.faults(view)
     yield from networks.faults(view)

@@ -10,65 +10,67 @@ from typing import TypeVar
 
 from backends.api import Cluster
 from backends.errors import ApiError, BackendError, TimedOut
-from backends.inside import answers
-from backends.inside.entrance import Entered
+from backends.inside import responses
+from backends.inside.probes import NodeAccess
 from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.state.relations import relations
 
-_Found = TypeVar("_Found")
+_Response = TypeVar("_Found")
 #: Seconds in which an engine has to tell of a network on a node that answers; later it counts as hung.
-_ENGINE = 8.0
+_ENGINE_TIMEOUT = 8.0
 #: The same where the node itself could not be entered: then nothing is said of its engine.
-_ENGINE_ALONE = 4.0
+_ENGINE_TIMEOUT_WITHOUT_PROBE = 4.0
 #: Seconds in which a new state may not be known everywhere yet.
-JUST_NOW = 10.0
+SETTLE_TIME = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class View:
+class NetworkState:
     """What was read; what could not be is missing, and ``entered`` tells why."""
 
     snapshot: Snapshot
-    entered: Mapping[str, Entered] = field(default_factory=dict)
+    access: Mapping[str, NodeAccess] = field(default_factory=dict)
     """How each node was entered, or why it was not, by its ID."""
-    nodes: Mapping[str, answers.Node] = field(default_factory=dict)
+    nodes: Mapping[str, responses.NodeNetState] = field(default_factory=dict)
     hung: Mapping[str, str] = field(default_factory=dict)
     """Reason by the ID of a node whose engine does not answer."""
     networks: Mapping[tuple[str, str], Network] = field(default_factory=dict)
     """Each node's own idea of a network, by both IDs."""
-    overlays: Mapping[tuple[str, str], answers.Overlay] = field(default_factory=dict)
-    balancers: Mapping[tuple[str, str], answers.Balancer] = field(default_factory=dict)
-    containers: Mapping[str, answers.Inside] = field(default_factory=dict)
+    overlays: Mapping[tuple[str, str], responses.Overlay] = field(default_factory=dict)
+    balancers: Mapping[tuple[str, str], responses.Balancer] = field(default_factory=dict)
+    containers: Mapping[str, responses.ContainerNetState] = field(default_factory=dict)
     at: float = 0.0
     """Time of the reading, by the engine's clock."""
 
     def name(self, node_id: str) -> str:
         """Returns the name of a node, which no other has."""
-        known = relations(self.snapshot).node_names
-        return known.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
+        names = relations(self.snapshot).node_names
+        return names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
 
     def address(self, node_id: str) -> str:
         """Returns the address at which a node's overlays are reached: the one among its own that others list."""
-        told = {peer.address for network in self.networks.values() for peer in network.peers}
+        peer_addresses = {peer.address for network in self.networks.values() for peer in network.peers}
         node = self.nodes.get(node_id)
         own = [text.partition("/")[0] for one in node.interfaces for text in one.addresses] if node is not None else []
-        engine, known = self.snapshot.engines.get(node_id), self.snapshot.nodes.get(node_id)
+        engine, swarm_node = self.snapshot.engines.get(node_id), self.snapshot.nodes.get(node_id)
         if engine is None and node_id == self.snapshot.node_id:
             engine = self.snapshot.engine
-        given = (engine.swarm.node_addr if engine is not None else "") or (known.address if known is not None else "")
-        return next((address for address in own if address in told), given)
+        advertised = (engine.swarm.node_addr if engine is not None else "") or (
+            swarm_node.address if swarm_node is not None else ""
+        )
+        return next((address for address in own if address in peer_addresses), advertised)
 
     def seen_at(self, node_id: str) -> str:
         """Returns the address at which the managers see a node that has told the swarm another one; else nothing."""
-        known = self.snapshot.nodes.get(node_id)
-        address = known.address if known is not None else ""
+        node = self.snapshot.nodes.get(node_id)
+        address = node.address if node is not None else ""
         return address if address not in ("", "0.0.0.0", self.address(node_id)) else ""
 
     def settled(self, network: Network) -> Iterator[tuple[Task, str]]:
         """Yields the running tasks on a network with their addresses there, without those that have just started: word
         of them takes a moment to each node."""
         for task in relations(self.snapshot).tasks_in(network.id):
-            if task.state == "running" and task.desired_state == "running" and self.age(task) > JUST_NOW:
+            if task.state == "running" and task.desired_state == "running" and self.age(task) > SETTLE_TIME:
                 for attachment in task.networks:
                     if attachment.network_id == network.id and attachment.addresses:
                         yield task, attachment.addresses[0].partition("/")[0]
@@ -90,7 +92,7 @@ class View:
         return {
             address.partition("/")[0]
             for task in relations(self.snapshot).tasks_of(service_id)
-            if (task.is_over if past else not task.is_over or self.age(task) < 2 * JUST_NOW)
+            if (task.is_over if past else not task.is_over or self.age(task) < 2 * SETTLE_TIME)
             for attachment in task.networks
             if network_id in ("", attachment.network_id)
             for address in attachment.addresses
@@ -106,48 +108,50 @@ async def read(
     nodes: Collection[str],
     networks: Collection[Network],
     containers: Iterable[tuple[str, str]] = (),
-    words: Collection[str] = (),
-) -> View:
+    env_terms: Collection[str] = (),
+) -> NetworkState:
     """Reads nodes by their IDs, each with its part of ``networks``, and containers by (node, ID). ``words`` are looked
     for in their environment. Sends nothing into any network. Never raises ``BackendError``."""
     inside, snapshot = cluster.inside, cluster.snapshot
-    entered = {one.node_id: one for one in await inside.look(nodes)}
-    within = [id for id, one in entered.items() if one.way is not None]
+    access = {one.node_id: one for one in await inside.check_access(nodes)}
+    probed = [id for id, one in access.items() if one.method is not None]
     overlays = [network for network in networks if network.driver == "overlay"]
-    pairs = [(node, network) for node in within for network in overlays]
+    pairs = [(node, network) for node in probed for network in overlays]
     hung: dict[str, str] = {}
 
-    async def told(node: str, network: Network) -> Value | None:
+    async def inspect_network(node: str, network: Network) -> Value | None:
         """Asks a node's engine for a network; it does not know those that it has no part in."""
         try:
-            async with asyncio.timeout(_ENGINE if node in within else _ENGINE_ALONE):
+            async with asyncio.timeout(_ENGINE_TIMEOUT if node in probed else _ENGINE_TIMEOUT_WITHOUT_PROBE):
                 return await (await cluster.engine_at(node)).network(network.id)
         except (TimeoutError, TimedOut):
-            if node in within:
-                hung[node] = f"it did not answer within {_ENGINE:g} s"
+            if node in probed:
+                hung[node] = f"it did not answer within {_ENGINE_TIMEOUT:g} s"
         except ApiError:
             pass  # it takes no part in that network
         except BackendError as error:
             link = cluster.snapshot.links.get(node)
-            if node in within and link is not None and link.state is not LinkState.DENIED:
+            if node in probed and link is not None and link.state is not LinkState.DENIED:
                 hung[node] = str(error)
         return None
 
-    async def ask(node: str, kind: type[_Found], do: str, at: str = "") -> _Found | None:
-        return await inside.ask(node, kind, do, at=at, words=list(words))
+    async def query(node: str, kind: type[_Response], do: str, at: str = "") -> _Response | None:
+        return await inside.request(node, kind, do, at=at, words=list(env_terms))
 
-    found = await asyncio.gather(
-        _each({node: ask(node, answers.Node, "node") for node in within}),
-        _each({(node, one.id): told(node, one) for node in nodes for one in overlays}),
-        _each({(node, one.id): ask(node, answers.Overlay, "overlay", one.id[:10]) for node, one in pairs}),
-        _each({(node, one.id): ask(node, answers.Balancer, "balancer", balancer_of(one)) for node, one in pairs}),
-        _each({id: ask(node, answers.Inside, "container", id) for node, id in containers if node in within}),
+    results = await asyncio.gather(
+        _each({node: query(node, responses.NodeNetState, "node") for node in probed}),
+        _each({(node, one.id): inspect_network(node, one) for node in nodes for one in overlays}),
+        _each({(node, one.id): query(node, responses.Overlay, "overlay", one.id[:10]) for node, one in pairs}),
+        _each({(node, one.id): query(node, responses.Balancer, "balancer", balancer_of(one)) for node, one in pairs}),
+        _each(
+            {id: query(node, responses.ContainerNetState, "container", id) for node, id in containers if node in probed}
+        ),
     )
-    hung = {node: why for node, why in hung.items() if node in found[0]}  # else the node itself is silent
-    known = {key: one for key, one in found[1].items() if isinstance(one, Network)}
+    hung = {node: why for node, why in hung.items() if node in results[0]}  # else the node itself is silent
+    local_networks = {key: one for key, one in results[1].items() if isinstance(one, Network)}
     engine = snapshot.engine
-    ahead = engine.clock.counted if engine is not None and engine.clock is not None else 0.0
-    return View(snapshot, entered, found[0], hung, known, *found[2:], at=time.time() + ahead)
+    clock_offset = engine.clock.significant if engine is not None and engine.clock is not None else 0.0
+    return NetworkState(snapshot, access, results[0], hung, local_networks, *results[2:], at=time.time() + clock_offset)
 
 
 def balancer_of(network: Network) -> str:
@@ -158,6 +162,6 @@ def balancer_of(network: Network) -> str:
 _Key = TypeVar("_Key")
 
 
-async def _each(work: Mapping[_Key, Awaitable[_Found | None]]) -> dict[_Key, _Found]:
-    answered = await asyncio.gather(*work.values())
-    return {key: one for key, one in zip(work, answered, strict=True) if one is not None}
+async def _each(work: Mapping[_Key, Awaitable[_Response | None]]) -> dict[_Key, _Response]:
+    responses = await asyncio.gather(*work.values())
+    return {key: one for key, one in zip(work, responses, strict=True) if one is not None}

@@ -4,36 +4,38 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.faults.fault import Cause, Fault, Where
-from backends.faults.view import View, balancer_of
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.view import NetworkState, balancer_of
 from backends.model import Network, Service
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
 
-def faults(view: View) -> Iterator[Fault]:
+def faults(view: NetworkState) -> Iterator[NetworkFault]:
     """Finds load balancers that forward nothing, or send to nobody."""
     for (node_id, network_id), balancer in view.balancers.items():
         network = view.snapshot.networks.get(network_id)
         if network is None or not balancer.balances or not balancer.marked:
             continue
-        name, place = view.name(node_id), balancer_of(network)
+        name, namespace = view.name(node_id), balancer_of(network)
         if not balancer.forwards:
-            yield Fault(
-                Cause.VIP_FORWARDING,
+            yield NetworkFault(
+                FaultCause.VIP_FORWARDING,
                 f"The load balancer of {network.name} on {name} forwards nothing: virtual addresses time out there.",
-                Where(name),
-                command_line("nsenter", f"--net=/run/docker/netns/{place}", "sysctl", "-w", "net.ipv4.ip_forward=1"),
+                FaultLocation(name),
+                command_line(
+                    "nsenter", f"--net=/run/docker/netns/{namespace}", "sysctl", "-w", "net.ipv4.ip_forward=1"
+                ),
                 name,
-                (f"net.ipv4.ip_forward is 0 in {place}", "the tasks' own addresses answer all the same"),
+                (f"net.ipv4.ip_forward is 0 in {namespace}", "the tasks' own addresses answer all the same"),
                 frozenset({network_id}),
             )
         for service in relations(view.snapshot).services_on(network):
             yield from _of_service(view, node_id, network, service)
 
 
-def _of_service(view: View, node_id: str, network: Network, service: Service) -> Iterator[Fault]:
+def _of_service(view: NetworkState, node_id: str, network: Network, service: Service) -> Iterator[NetworkFault]:
     balancer, name = view.balancers[node_id, network.id], view.name(node_id)
     virtual = next((v.address.partition("/")[0] for v in service.virtual_ips if v.network_id == network.id), "")
     running = {address for task, address in view.settled(network) if task.service_id == service.id}
@@ -44,10 +46,10 @@ def _of_service(view: View, node_id: str, network: Network, service: Service) ->
         what = f"port {key}" if network.ingress else f"the virtual address {virtual}"
         targets = set(balancer.targets.get(key, ()))
         if running and not targets:
-            yield Fault(
-                Cause.VIP_WITHOUT_TASKS,
+            yield NetworkFault(
+                FaultCause.VIP_WITHOUT_TASKS,
                 f"On {name} {what} of {service.name} leads to no task, though it runs.",
-                Where(name, "", service.name),
+                FaultLocation(name, "", service.name),
                 command_line("docker service update --force", service.name),
                 "",
                 (f"ipvsadm -L in {balancer_of(network)} lists no target",),
@@ -57,12 +59,12 @@ def _of_service(view: View, node_id: str, network: Network, service: Service) ->
             yield stale_endpoint(service.name, sorted(stale), name, what, network.id)
 
 
-def stale_endpoint(service: str, stale: list[str], node: str, what: str, network_id: str) -> Fault:
+def stale_endpoint(service: str, stale: list[str], node: str, what: str, network_id: str) -> NetworkFault:
     """Returns the fault of addresses that are still given out although no task has them."""
-    return Fault(
-        Cause.STALE_ENDPOINT,
+    return NetworkFault(
+        FaultCause.STALE_ENDPOINT,
         f"On {node} {what} of {service} still leads to {listing(stale)}, which no task has any more.",
-        Where(node, "", service),
+        FaultLocation(node, "", service),
         command_line("docker service update --force", service),
         "",
         ("some requests are lost, the others are answered",),

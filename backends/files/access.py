@@ -36,7 +36,7 @@ _MAX_OUTPUT, _RUN_TIMEOUT = 16 << 20, 30.0
 _UNESCAPE = 'for word; do shift; set -- "$@" "$(printf %b "$word")"; done; exec "$@"'
 
 
-class _Mount(msgspec.Struct, rename="pascal"):
+class _InspectedMount(msgspec.Struct, rename="pascal"):
     type: str = "bind"
     destination: str = ""
     writable: bool = msgspec.field(default=True, name="RW")
@@ -52,7 +52,7 @@ class _Inspected(msgspec.Struct, rename="pascal"):
     state: _Section
     config: _Section
     host_config: _Section
-    mounts: list[_Mount] | None = None
+    mounts: list[_InspectedMount] | None = None
 
 
 class _EmptyArchive(Exception):
@@ -85,7 +85,10 @@ class ContainerFiles:
             raise NotFound("The container is gone.", status=404, original=error.original) from error
         inspected = msgspec.convert(response, _Inspected)
         files = cls(cluster, engine, container, inspected)
-        mounts = [*(inspected.mounts or ()), *(_Mount("tmpfs", path) for path in inspected.host_config.tmpfs or ())]
+        mounts = [
+            *(inspected.mounts or ()),
+            *(_InspectedMount("tmpfs", path) for path in inspected.host_config.tmpfs or ()),
+        ]
         # A destination may lead through a link, as /var/run does. For reading, only tmpfs makes that matter.
         exact = writing or any(mount.type == "tmpfs" for mount in mounts)
         for mount in sorted(mounts, key=lambda mount: len(mount.destination)):
@@ -108,8 +111,8 @@ class ContainerFiles:
         message = f"{mount.destination} is {what}, which the engine does not {'write to' if writing else 'read'}."
         if not self.running:
             return BackendError(message, hint="It can be reached only while the container runs.")
-        words = ("-i", self.name, "--", "tee") if writing else (self.name, "--", "cat")
-        command = f"{quoting.join(('dnet-tui', 'exec', *words, path))} {'<' if writing else '>'} FILE"
+        args = ("-i", self.name, "--", "tee") if writing else (self.name, "--", "cat")
+        command = f"{quoting.join(('dnet-tui', 'exec', *args, path))} {'<' if writing else '>'} FILE"
         return BackendError(f"{message} {reason}".strip(), hint=f"A command in it does: {command}")
 
     async def resolve(self, path: str, *, follow: bool = True) -> str:

@@ -13,8 +13,17 @@ from backends.errors import BackendError, NotFound
 from backends.files.access import ContainerFiles, is_below
 from backends.files.editing import read_file
 from backends.files.permissions import describe_changes
-from backends.files.tree import FOLDER, SPECIAL, Item, Progress, StagedCopy, permissions_of, place_for, scan
-from backends.files.writing import Confirm, Overwrite, check_writable, finish, kind_at, local_failure, put, refuse_risk
+from backends.files.tree import FOLDER, SPECIAL, CopyProgress, Item, StagedCopy, destination_for, permissions_of, scan
+from backends.files.writing import (
+    Confirm,
+    Overwrite,
+    check_writable,
+    kind_at,
+    local_failure,
+    put,
+    refuse_risk,
+    run_to_completion,
+)
 from backends.model import Container
 
 
@@ -39,7 +48,7 @@ async def copy_out(
     container: Container,
     source: str,
     target: str,
-    progress: Progress,
+    progress: CopyProgress,
     confirm: Confirm = refuse_risk,
     *,
     follow_link: bool = False,
@@ -58,16 +67,16 @@ async def copy_out(
     name = posixpath.basename(posixpath.normpath(source))
     contents = _means_contents(source) or not name  # the root has no name, however it is spelled
     try:
-        place = place_for(name, target, is_folder=entry.is_folder, contents=contents)
-        if await asyncio.to_thread(place.is_file):
-            await confirm(await asyncio.to_thread(_overwrite_of, place, entry.mode))
-        await _download(files, path, place, progress, confirm, merge=contents and place.is_dir())
+        destination = destination_for(name, target, is_folder=entry.is_folder, contents=contents)
+        if await asyncio.to_thread(destination.is_file):
+            await confirm(await asyncio.to_thread(_overwrite_of, destination, entry.mode))
+        await _download(files, path, destination, progress, confirm, merge=contents and destination.is_dir())
     except OSError as error:
         raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
     if not files.is_hidden(path):
         hidden = (point for point in files.mounts if files.is_hidden(point) and is_below(point, path))
-        progress.left_out += [f"{point} is kept in memory, and is copied only by its own path" for point in hidden]
-    return place
+        progress.skipped += [f"{point} is kept in memory, and is copied only by its own path" for point in hidden]
+    return destination
 
 
 def _overwrite_of(file: Path, mode: int) -> Overwrite:
@@ -77,17 +86,17 @@ def _overwrite_of(file: Path, mode: int) -> Overwrite:
 
 
 async def _download(
-    files: ContainerFiles, path: str, place: Path, progress: Progress, confirm: Confirm, *, merge: bool
+    files: ContainerFiles, path: str, destination: Path, progress: CopyProgress, confirm: Confirm, *, merge: bool
 ) -> None:
     """Asks after the transfer what a merge may replace: only then is that known."""
-    copy = StagedCopy(place, progress, merge=merge)
+    copy = StagedCopy(destination, progress, merge=merge)
     try:
         replaced = await files.read(path, copy.unpack)
         if merge and replaced:
             await confirm(Overwrite(replaced, permissions=await asyncio.to_thread(copy.permission_changes), local=True))
-        await finish(asyncio.to_thread(copy.commit))
+        await run_to_completion(asyncio.to_thread(copy.commit))
     finally:
-        await finish(asyncio.to_thread(copy.discard))
+        await run_to_completion(asyncio.to_thread(copy.discard))
 
 
 async def copy_in(
@@ -95,7 +104,7 @@ async def copy_in(
     container: Container,
     source: str,
     target: str,
-    progress: Progress,
+    progress: CopyProgress,
     confirm: Confirm = refuse_risk,
     *,
     follow_link: bool = False,
@@ -133,7 +142,7 @@ async def copy_in(
     return path
 
 
-def _scan_source(source: str, follow_link: bool, progress: Progress) -> tuple[str, list[Item]]:
+def _scan_source(source: str, follow_link: bool, progress: CopyProgress) -> tuple[str, list[Item]]:
     """Returns the name that a copy gets in a folder, and its entries."""
     path = os.path.abspath(source)
     real = os.path.realpath(path, strict=True) if follow_link or _means_folder(source) else path

@@ -11,16 +11,16 @@ from backends.api import Cluster
 from backends.errors import Conflict, NotFound
 from backends.files.access import ContainerFiles
 from backends.files.folder import Entry, entry_of
-from backends.files.tree import Item, Progress, read_member
+from backends.files.tree import CopyProgress, Item, read_member
 from backends.files.writing import Confirm, Overwrite, check_writable, put, refuse_risk
 from backends.model import Container
 
 #: Bytes of the largest file that is edited.
-LARGEST = 8 * 1024 * 1024
+MAX_EDIT_SIZE = 8 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class Content:
+class FileContent:
     """File in a container as it was read."""
 
     path: str
@@ -29,7 +29,7 @@ class Content:
     data: bytes
 
     @property
-    def whole(self) -> bool:
+    def is_complete(self) -> bool:
         """True unless only its beginning was read."""
         return len(self.data) == self.entry.size
 
@@ -38,20 +38,22 @@ class Content:
         return b"\0" not in self.data
 
 
-class ChangedMeanwhile(Conflict):
+class FileChanged(Conflict):
     """Somebody else has written the file since it was read; ``now`` is what it is."""
 
-    def __init__(self, now: Content) -> None:
-        super().__init__(f"{now.path} was changed meanwhile.", status=409)
-        self.now = now
+    def __init__(self, current: FileContent) -> None:
+        super().__init__(f"{current.path} was changed meanwhile.", status=409)
+        self.current = current
 
 
-async def read_content(cluster: Cluster, container: Container, path: str, most: int = LARGEST) -> Content:
+async def read_content(
+    cluster: Cluster, container: Container, path: str, max_bytes: int = MAX_EDIT_SIZE
+) -> FileContent:
     """Reads a file, at most so many bytes of it. Raises ``BackendError``."""
-    return await read_file(await ContainerFiles.open(cluster, container), path, most)
+    return await read_file(await ContainerFiles.open(cluster, container), path, max_bytes)
 
 
-async def read_for_editing(cluster: Cluster, container: Container, path: str) -> Content:
+async def read_for_editing(cluster: Cluster, container: Container, path: str) -> FileContent:
     """Reads a file, unless it is clear already that it cannot be written back. Raises ``BackendError``."""
     files = await ContainerFiles.open(cluster, container, writing=True)
     content = await read_file(files, path)
@@ -59,20 +61,20 @@ async def read_for_editing(cluster: Cluster, container: Container, path: str) ->
     return content
 
 
-async def read_file(files: ContainerFiles, path: str, most: int = LARGEST) -> Content:
+async def read_file(files: ContainerFiles, path: str, max_bytes: int = MAX_EDIT_SIZE) -> FileContent:
     """Like ``read_content``, within another operation."""
-    path, found = await files.find(path)
-    if found is None or found.is_folder:
+    path, info = await files.find(path)
+    if info is None or info.is_folder:
         raise NotFound(f"There is no file {path} in the container.", status=404)
 
-    def take(member: tarfile.TarInfo, data: IO[bytes]) -> Content:
-        return Content(path, entry_of(member, member.name), data.read(most))
+    def take(member: tarfile.TarInfo, data: IO[bytes]) -> FileContent:
+        return FileContent(path, entry_of(member, member.name), data.read(max_bytes))
 
     return await files.read(path, lambda stream: read_member(stream, path, take))
 
 
 async def write_content(
-    cluster: Cluster, container: Container, old: Content, data: bytes, confirm: Confirm = refuse_risk
+    cluster: Cluster, container: Container, old: FileContent, data: bytes, confirm: Confirm = refuse_risk
 ) -> str:
     """Writes a file that was read before, with its owner and mode; returns a warning, if there is one. Raises
     ``ChangedMeanwhile`` where it is no longer ``old``, and ``BackendError``."""
@@ -81,14 +83,14 @@ async def write_content(
     async def check_unchanged() -> None:
         now = await read_file(files, old.path)
         if now.data != old.data:
-            raise ChangedMeanwhile(now)
+            raise FileChanged(now)
 
     async def confirm_unchanged(overwrite: Overwrite) -> None:
         await confirm(overwrite)
         await check_unchanged()  # a question may have been open for long
 
     await check_unchanged()
-    header, progress = tarfile.TarInfo(), Progress()
+    header, progress = tarfile.TarInfo(), CopyProgress()
     header.mode, header.uid, header.gid = old.entry.mode & 0o7777, old.entry.uid, old.entry.gid
     header.mtime = time.time()
     await put(files, old.path, [Item("", header, data)], progress, confirm_unchanged)

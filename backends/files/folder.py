@@ -19,7 +19,7 @@ from backends.model import Container
 #: Six numbers and names, then the path, which may have any character.
 _FORMAT = "%f %s %u %U %g %Y %n"
 #: Bytes and seconds after which a tar stream is left: it has the contents of all files, those of subfolders included.
-_MOST, _PATIENCE = 512 * 1024 * 1024, 8.0
+_MAX_BYTES, _TIMEOUT = 512 * 1024 * 1024, 8.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,9 +61,9 @@ class Folder:
 async def list_folder(cluster: Cluster, container: Container, path: str) -> Folder:
     """Lists a folder. Raises ``NotFound`` where there is none, and other errors of the engine."""
     files = await ContainerFiles.open(cluster, container)
-    path, found = await files.find(path)
-    if found is None or not found.is_folder:
-        what = "There is no folder" if found is None else "There is a file, and no folder,"
+    path, info = await files.find(path)
+    if info is None or not info.is_folder:
+        what = "There is no folder" if info is None else "There is a file, and no folder,"
         raise NotFound(f"{what} {path} in the container.", status=404)
     return await entries_in(files, path)
 
@@ -72,8 +72,8 @@ async def entries_in(files: ContainerFiles, path: str) -> Folder:
     """Lists the folder at a resolved path. Raises ``BackendError``."""
     with contextlib.suppress(BackendError):
         base = f"{path.rstrip('/')}/./"
-        own = ("find", base, "-mindepth", "1", "-maxdepth", "1", "-exec", "stat", "-c", _FORMAT, "{}", "+")
-        code, output, _ = await files.run(*own)
+        command = ("find", base, "-mindepth", "1", "-maxdepth", "1", "-exec", "stat", "-c", _FORMAT, "{}", "+")
+        code, output, _ = await files.run(*command)
         if code < 126 and (code == 0 or output):
             return Folder(path, await asyncio.to_thread(read_rows, output.decode("utf-8", "surrogateescape"), base))
     return await files.read(path, lambda stream: read_headers(stream, path))
@@ -81,33 +81,33 @@ async def entries_in(files: ContainerFiles, path: str) -> Folder:
 
 def read_rows(text: str, base: str) -> tuple[Entry, ...]:
     """Reads the output of ``stat`` for what is in the folder ``base``. Pure."""
-    found: list[Entry] = []
+    entries: list[Entry] = []
     for row in text.removesuffix("\n").split("\n"):
         parts = row.split(" ", 6)
         if len(parts) == 7 and parts[6].startswith(base):
             mode, size, uid, owner, gid, changed, path = parts
             with contextlib.suppress(ValueError):
-                known = uid if owner == "UNKNOWN" else owner
+                owner_name = uid if owner == "UNKNOWN" else owner
                 name = path.removeprefix(base)
-                found.append(Entry(name, int(mode, 16), int(size), int(uid), known, int(gid), float(changed)))
-        elif found:  # the name before has a line break in it
-            found[-1] = replace(found[-1], name=f"{found[-1].name}\n{row}")
-    return tuple(found)
+                entries.append(Entry(name, int(mode, 16), int(size), int(uid), owner_name, int(gid), float(changed)))
+        elif entries:  # the name before has a line break in it
+            entries[-1] = replace(entries[-1], name=f"{entries[-1].name}\n{row}")
+    return tuple(entries)
 
 
 def read_headers(stream: BinaryIO, path: str) -> Folder:
     """Reads the entries of a folder from its tar stream, as far as that goes quickly."""
-    found: dict[str, Entry] = {}
-    end = time.monotonic() + _PATIENCE
+    entries: dict[str, Entry] = {}
+    end = time.monotonic() + _TIMEOUT
     with tarfile.open(fileobj=stream, mode="r|", bufsize=1024 * 1024) as tar:
         for member in tar:
             name = posixpath.normpath(member.name).partition("/")[2] if path != "/" else member.name.strip("/")
             if name and "/" not in name:
-                found[name] = entry_of(member, name)
+                entries[name] = entry_of(member, name)
             tar.members.clear()  # type: ignore[attr-defined]
-            if tar.offset > _MOST or time.monotonic() > end:
-                return Folder(path, tuple(found.values()), partial=True)
-    return Folder(path, tuple(found.values()))
+            if tar.offset > _MAX_BYTES or time.monotonic() > end:
+                return Folder(path, tuple(entries.values()), partial=True)
+    return Folder(path, tuple(entries.values()))
 
 
 _TYPES = {tarfile.DIRTYPE: stat.S_IFDIR, tarfile.SYMTYPE: stat.S_IFLNK, tarfile.FIFOTYPE: stat.S_IFIFO}

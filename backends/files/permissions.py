@@ -26,12 +26,12 @@ def describe_changes(files: Iterable[tuple[str, Permissions | None, Permissions]
     for path, old, new in files:
         if change := _change(old, new):
             groups.setdefault(change, []).append(path)
-    sentences = [
+    messages = [
         f"{listing(paths, 3)} {_verb(len(paths), done)} {change}." for change, paths in [*groups.items()][:_MAX_GROUPS]
     ]
     if rest := sum(map(len, [*groups.values()][_MAX_GROUPS:])):
-        sentences.append(f"{plural(rest, 'more file')} {_verb(rest, done)} another owner or mode.")
-    return " ".join(sentences)
+        messages.append(f"{plural(rest, 'more file')} {_verb(rest, done)} another owner or mode.")
+    return " ".join(messages)
 
 
 def _verb(count: int, done: bool) -> str:

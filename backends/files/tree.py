@@ -29,22 +29,22 @@ FILE, FOLDER, LINK, SPECIAL = "a file", "a folder", "a link", "a device, pipe or
 
 
 @dataclass(slots=True)
-class Progress:
+class CopyProgress:
     """Bytes of a copy so far, counted by its thread."""
 
     done: int = 0
     total: int = 0
     """0 where it is not known."""
-    left_out: list[str] = field(default_factory=list)
+    skipped: list[str] = field(default_factory=list)
     """What a copy lacks, each with the reason."""
     warning: str = ""
     """What to know although the copy is complete: a changed owner or mode, a staging folder that is left."""
 
 
-class Counting:
+class CountingReader:
     """Source whose bytes count."""
 
-    def __init__(self, source: BinaryIO, progress: Progress) -> None:
+    def __init__(self, source: BinaryIO, progress: CopyProgress) -> None:
         self._source, self._progress = source, progress
 
     def read(self, size: int = -1) -> bytes:
@@ -100,7 +100,7 @@ class Item:
         return BytesIO(self.content) if isinstance(self.content, bytes) else open(self.content, "rb")
 
 
-def scan(source: str, progress: Progress) -> list[Item]:
+def scan(source: str, progress: CopyProgress) -> list[Item]:
     """Lists a file or folder, parents first; links are not followed. Raises ``OSError``."""
     items: list[Item] = []
     pending = [("", source)]
@@ -108,7 +108,7 @@ def scan(source: str, progress: Progress) -> list[Item]:
         while pending:
             name, path = pending.pop()
             if stat.S_ISSOCK(os.lstat(path).st_mode):
-                progress.left_out.append(f"{path} is a socket")
+                progress.skipped.append(f"{path} is a socket")
                 continue
             header = tar.gettarinfo(path, name or ".")
             header.uname = header.gname = ""
@@ -119,7 +119,7 @@ def scan(source: str, progress: Progress) -> list[Item]:
     return items
 
 
-def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], progress: Progress) -> None:
+def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], progress: CopyProgress) -> None:
     """Writes headers as a tar stream, those of files with the data of their item."""
     with tarfile.open(fileobj=out, mode="w|", bufsize=BLOCK, format=tarfile.PAX_FORMAT, encoding="utf-8") as tar:
         tar.copybufsize = BLOCK  # type: ignore[attr-defined]
@@ -130,7 +130,7 @@ def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], 
             with item.open() as file:
                 header.size = file.seek(0, os.SEEK_END)  # it may have changed while a question was open
                 file.seek(0)
-                tar.addfile(header, cast(BinaryIO, Counting(file, progress)))
+                tar.addfile(header, cast(BinaryIO, CountingReader(file, progress)))
 
 
 # Unpacking
@@ -146,37 +146,37 @@ def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo,
         return consume(member, data)
 
 
-def place_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
+def destination_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
     """Finds the place of a copy: in ``target`` where that is a folder, unless only ``contents`` go there. A link that
     ``target`` names is followed. Raises ``Conflict``, ``NotFound`` and ``OSError``."""
-    place = _follow(Path(target))
-    if place.is_dir():
+    destination = _follow(Path(target))
+    if destination.is_dir():
         if contents:
-            return place
-        place /= name
+            return destination
+        destination /= name
     elif not is_folder and target.endswith(("/", "/.")):
         raise NotFound(f"There is no folder {target} on this machine.", status=404)
-    if not place.parent.is_dir():
-        raise NotFound(f"There is no folder {place.parent} on this machine.", status=404)
-    old, new = _kind_at(place), FOLDER if is_folder else FILE
+    if not destination.parent.is_dir():
+        raise NotFound(f"There is no folder {destination.parent} on this machine.", status=404)
+    old, new = _kind_at(destination), FOLDER if is_folder else FILE
     if old in (FOLDER, SPECIAL) or (old and is_folder):  # the rest is known once it is unpacked
-        raise not_replaced(place, old, new)
-    return place
+        raise not_replaced(destination, old, new)
+    return destination
 
 
 def _follow(path: Path) -> Path:
-    place = path
+    current = path
     for _ in range(_MAX_LINKS):
         # /dev/stdout leads to the file that the shell has opened, which is not to be replaced either.
-        if os.path.realpath(place.parent).endswith("/fd") and os.path.realpath(place.parent).startswith(
+        if os.path.realpath(current.parent).endswith("/fd") and os.path.realpath(current.parent).startswith(
             ("/proc/", "/dev/")
         ):
             raise Conflict(
                 f"{path} is a stream, not a file.", status=409, hint="dnet-tui exec NAME -- cat PATH prints one."
             )
-        if not place.is_symlink():
-            return place
-        place = place.parent / os.readlink(place)
+        if not current.is_symlink():
+            return current
+        current = current.parent / os.readlink(current)
     raise BackendError(f"{path} is a loop of links.")
 
 
@@ -210,11 +210,11 @@ class StagedCopy:
     """A copy of one file or folder as ``target``, or with ``merge`` into that folder. Nothing there changes before
     ``commit``; ``discard`` must follow in any case."""
 
-    def __init__(self, target: Path, progress: Progress, *, merge: bool = False) -> None:
+    def __init__(self, target: Path, progress: CopyProgress, *, merge: bool = False) -> None:
         self._target, self._progress, self._merge = target, progress, merge
         self._stage = ""
         self._folders: dict[Path, tarfile.TarInfo] = {}
-        self._left_out: list[str] = []
+        self._skipped: list[str] = []
 
     @property
     def _part(self) -> Path:
@@ -231,7 +231,7 @@ class StagedCopy:
         except OSError as error:
             raise OSError(error.errno, error.strerror, str(folder)) from error
         with tarfile.open(fileobj=stream, mode="r|", bufsize=BLOCK, tarinfo=_StrictHeader) as tar:
-            self._folders, self._left_out = _unpack(tar, self._part, self._progress)
+            self._folders, self._skipped = _unpack(tar, self._part, self._progress)
         while stream.read(BLOCK):
             pass  # the sender may yet report a failure
         if not os.path.lexists(self._part):
@@ -257,7 +257,7 @@ class StagedCopy:
         warning = self.permission_changes(done=True)
         _move(moves)
         self._progress.warning = warning
-        self._progress.left_out += self._left_out
+        self._progress.skipped += self._skipped
         for path in sorted(modes, reverse=True):
             with contextlib.suppress(OSError):
                 _set_metadata(path, modes[path])
@@ -268,18 +268,18 @@ class StagedCopy:
             shutil.rmtree(self._stage, ignore_errors=True)
 
 
-def _unpack(tar: tarfile.TarFile, part: Path, progress: Progress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
+def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
     """Returns the folders, and what was left out."""
     folders: dict[Path, tarfile.TarInfo] = {}
     links: dict[Path, str] = {}
-    left_out: list[str] = []
+    skipped: list[str] = []
     while (member := tar.next()) is not None:
         tar.members.clear()  # type: ignore[attr-defined]
         if part.parent.name in member.name.split("/"):
             continue  # the staging folder itself: the target is inside the source, through a bind mount
         path = _inside(part, member.name)
         if path is None:
-            left_out.append(f"{member.name} leads out of the folder")
+            skipped.append(f"{member.name} leads out of the folder")
             continue
         path.parent.mkdir(parents=True, exist_ok=True)
         original = _inside(part, member.linkname) if member.islnk() else None
@@ -294,26 +294,26 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: Progress) -> tuple[dict[
             os.link(original, path)
         elif member.isreg():
             with open(path, "xb") as file:
-                shutil.copyfileobj(Counting(cast(BinaryIO, tar.extractfile(member)), progress), file, BLOCK)
+                shutil.copyfileobj(CountingReader(cast(BinaryIO, tar.extractfile(member)), progress), file, BLOCK)
             _set_metadata(path, member)
         else:
-            left_out.append(f"{member.name} is no file, folder or link")
+            skipped.append(f"{member.name} is no file, folder or link")
     # Links come last, when all their parents are real folders: nothing is ever written through one.
     for path, linkname in links.items():
         if os.path.lexists(path):
-            left_out.append(f"the link {path.relative_to(part)} has the name of another entry")
+            skipped.append(f"the link {path.relative_to(part)} has the name of another entry")
         else:
             path.symlink_to(linkname)
-    return folders, left_out
+    return folders, skipped
 
 
 def _inside(part: Path, name: str) -> Path | None:
     """Returns the place of a member; ``None`` where its name leads elsewhere. The first part of it is the copied
     thing itself."""
-    words = name.split("/")
-    if len(words) > _MAX_DEPTH:
+    components = name.split("/")
+    if len(components) > _MAX_DEPTH:
         raise BackendError(f"Nothing was copied: folders are nested more than {_MAX_DEPTH} deep.")
-    return None if ".." in words or "\0" in name else part.joinpath(*words[1:])
+    return None if ".." in components or "\0" in name else part.joinpath(*components[1:])
 
 
 def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:

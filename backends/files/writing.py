@@ -33,9 +33,9 @@ from backends.files.tree import (
     LINK,
     PART,
     SPECIAL,
-    Counting,
+    CopyProgress,
+    CountingReader,
     Item,
-    Progress,
     kind_of,
     not_replaced,
     pack,
@@ -62,10 +62,10 @@ class Overwrite:
     local: bool = False
     """The files are on this machine, not in the container."""
 
-    def sentences(self, container: str) -> tuple[str, ...]:
+    def messages(self, container: str) -> tuple[str, ...]:
         """Says what is lost, for a question."""
-        place = "on this machine" if self.local else f"in {container}"
-        loss = f"This overwrites {listing(self.paths)} {place}; the old contents are not kept."
+        where = "on this machine" if self.local else f"in {container}"
+        loss = f"This overwrites {listing(self.paths)} {where}; the old contents are not kept."
         return tuple(filter(None, (loss, self.permissions, self.risk)))
 
 
@@ -102,7 +102,7 @@ async def put(
     files: ContainerFiles,
     path: str,
     items: Sequence[Item],
-    progress: Progress,
+    progress: CopyProgress,
     confirm: Confirm,
     *,
     merge: bool = False,
@@ -114,10 +114,16 @@ async def put(
 
 class _Upload:
     def __init__(
-        self, files: ContainerFiles, path: str, items: Sequence[Item], progress: Progress, confirm: Confirm, merge: bool
+        self,
+        files: ContainerFiles,
+        path: str,
+        items: Sequence[Item],
+        progress: CopyProgress,
+        confirm: Confirm,
+        merge: bool,
     ) -> None:
         self._files, self._path, self._progress, self._confirm, self._merge = files, path, progress, confirm, merge
-        self._items = {self._place(item.name): item for item in items}
+        self._items = {self._destination(item.name): item for item in items}
         self._base = path if merge else posixpath.dirname(path)
         self._stage_name = f".{posixpath.basename(path)[:50]}.{secrets.token_hex(6)}{PART}"
         self._paths: list[str] = []
@@ -157,23 +163,26 @@ class _Upload:
             for file in in_place:
                 await file.write(self._items[file.path], self._progress)
                 self._state = f"{self._state} {file.path} was written.".strip()
-            if not await finish(self._commit()):
+            if not await run_to_completion(self._commit()):
                 await self._write_directly()
         except (BackendError, OSError, asyncio.CancelledError) as error:
-            left = await self._clean_up()
+            leftovers = await self._clean_up()
             if isinstance(error, asyncio.CancelledError):
-                raise asyncio.CancelledError(" ".join(filter(None, (str(error), self._state, left)))) from error
+                raise asyncio.CancelledError(" ".join(filter(None, (str(error), self._state, leftovers)))) from error
             cause = error if isinstance(error, BackendError) else BackendError(local_failure(error))
             state = self._state or ("" if isinstance(error, _Damaged) else "Nothing was copied.")
-            cause.args = (" ".join(filter(None, (str(cause), state, left))),)
+            cause.args = (" ".join(filter(None, (str(cause), state, leftovers))),)
             raise cause from cause.__cause__
         self._progress.warning = f"{self._permissions(done=True)} {await self._clean_up()}".strip()
 
     def _permissions(self, *, done: bool) -> str:
-        def of(file: Entry | tarfile.TarInfo) -> Permissions:
+        def permissions_of_file(file: Entry | tarfile.TarInfo) -> Permissions:
             return Permissions(file.uid, file.gid, file.mode)
 
-        files = [(path, of(old) if old else None, of(self._items[path].header)) for path, old in self._replaced.items()]
+        files = [
+            (path, permissions_of_file(old) if old else None, permissions_of_file(self._items[path].header))
+            for path, old in self._replaced.items()
+        ]
         return describe_changes(files, done)
 
     async def _read_entry(self, path: str) -> Entry | None:
@@ -185,7 +194,7 @@ class _Upload:
         except (BackendError, tarfile.TarError):
             return None
 
-    def _place(self, name: str) -> str:
+    def _destination(self, name: str) -> str:
         return posixpath.join(self._path, name) if name else self._path
 
     async def _compare(self) -> None:
@@ -212,8 +221,8 @@ class _Upload:
                 folders[path] = {e.name: e for e in content.entries} if content and complete else None
                 continue
             if old == item.kind == LINK:
-                wanted = await files.resolve(posixpath.join(folder, item.header.linkname))
-                if wanted == await files.resolve(path):
+                link_target = await files.resolve(posixpath.join(folder, item.header.linkname))
+                if link_target == await files.resolve(path):
                     continue
             if old and not old == item.kind == FILE:
                 raise not_replaced(path, old, item.kind)
@@ -258,7 +267,7 @@ class _Upload:
         sent: set[str] = set()
         for path in self._paths:
             item = self._items[path]
-            original = self._place(item.header.linkname) if item.header.islnk() else ""
+            original = self._destination(item.header.linkname) if item.header.islnk() else ""
             linked = original in sent and self._stage_of(original) == self._stage_of(path)
             header = self._header(path, rename(path), rename(original) if linked else "")
             if original and not linked:
@@ -276,7 +285,7 @@ class _Upload:
             # Each file system has its own staging folder, and the engine names the file that it could not write.
             named = [stage for stage in self._stages if posixpath.relpath(stage, self._base) in error.original]
             folder = posixpath.dirname(max(named, key=len)) if named else self._base
-            raise _explained(files, folder, error) from error
+            raise _explain_error(files, folder, error) from error
 
     async def _stage(self) -> None:
         self._stages = {self._stage_of(path) for path in self._paths}
@@ -370,7 +379,7 @@ class _Upload:
                         self._stages.remove(stage)
 
         with contextlib.suppress(BackendError, TimeoutError, asyncio.CancelledError):
-            await finish(remove_all())
+            await run_to_completion(remove_all())
         return (
             f"A staging folder may be left in the container: {listing(sorted(self._stages))}." if self._stages else ""
         )
@@ -388,7 +397,7 @@ class _Upload:
         header.type, header.linkname = tarfile.LNKTYPE, f"{name}.none"
         with contextlib.suppress(ApiError):
             await files.engine.write_files(
-                files.container.id, folder, lambda out: pack(out, [(header, None)], Progress()), over_folders=True
+                files.container.id, folder, lambda out: pack(out, [(header, None)], CopyProgress()), over_folders=True
             )
         return await files.stat(stage) is None
 
@@ -419,7 +428,7 @@ class _InPlace:
             hint="A config, or the file on the node, changes it.",
         )
 
-    async def write(self, item: Item, progress: Progress) -> None:
+    async def write(self, item: Item, progress: CopyProgress) -> None:
         """Saves the old contents on this machine, writes the new ones, and restores the old ones after a failure."""
         with tempfile.NamedTemporaryFile(prefix=f"{posixpath.basename(self.path)[:50]}.", delete=False) as old:
             keep = False
@@ -437,7 +446,7 @@ class _InPlace:
                         with contextlib.suppress(BackendError, OSError, asyncio.CancelledError):
                             await asyncio.gather(writing, return_exceptions=True)
                             old.seek(0)
-                            if await self._overwrite(cast(BinaryIO, old), Progress()):
+                            if await self._overwrite(cast(BinaryIO, old), CopyProgress()):
                                 keep, outcome = False, f"The old contents of {self.path} were written back."
                         if isinstance(error, asyncio.CancelledError):
                             raise asyncio.CancelledError(outcome) from error
@@ -452,9 +461,9 @@ class _InPlace:
     async def _read(self, consume: Callable[[IO[bytes]], _T]) -> _T:
         return await self.files.read(self.path, lambda tar: read_member(tar, self.path, lambda _, data: consume(data)))
 
-    async def _overwrite(self, source: BinaryIO, progress: Progress) -> bool:
+    async def _overwrite(self, source: BinaryIO, progress: CopyProgress) -> bool:
         """Returns whether the file reads back as it was sent."""
-        counted = cast(BinaryIO, Counting(source, progress))
+        counted = cast(BinaryIO, CountingReader(source, progress))
         code, _, errors = await self.files.run("dd", f"of={self.path}", "bs=65536", user=self.user, stdin=counted)
         if code:
             reason = errors.splitlines()[0] if errors else f"dd ended with exit code {code}"
@@ -470,7 +479,7 @@ def _digest(source: IO[bytes]) -> bytes:
     return digest.digest()
 
 
-async def finish(work: Coroutine[None, None, _T]) -> _T:
+async def run_to_completion(work: Coroutine[None, None, _T]) -> _T:
     """Runs a short step to its end although it is cancelled once; a second cancel ends it."""
     task = asyncio.ensure_future(work)
     try:
@@ -490,7 +499,7 @@ def _read_only(files: ContainerFiles, folder: str) -> ApiError:
     return ApiError(f"{folder} is read-only in this container.", status=403, hint=hint)
 
 
-def _explained(files: ContainerFiles, folder: str, error: ApiError) -> ApiError:
+def _explain_error(files: ContainerFiles, folder: str, error: ApiError) -> ApiError:
     """Says which way works where a place cannot be written to."""
     text, status = error.original.lower(), error.status
     if "read-only" in text or "read only" in text:

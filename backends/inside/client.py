@@ -10,12 +10,12 @@ from typing import TypeVar
 import msgspec
 
 from backends.api import ExecSession
-from backends.errors import BackendError, BadAnswer, Disconnected, TimedOut
+from backends.errors import BackendError, BadResponse, Disconnected, TimedOut
 
-_Found = TypeVar("_Found")
+_Response = TypeVar("_Found")
 
 
-class _Head(msgspec.Struct, frozen=True):
+class _Envelope(msgspec.Struct, frozen=True):
     """What every line begins with."""
 
     id: int = -1
@@ -28,10 +28,10 @@ class _Head(msgspec.Struct, frozen=True):
     sudo: bool = False
 
 
-_read_head = msgspec.json.Decoder(_Head).decode
+_decode_envelope = msgspec.json.Decoder(_Envelope).decode
 
 
-class Failed(BackendError):
+class RequestFailed(BackendError):
     """The program could not do what it was asked for; the message is the reason in a few words."""
 
 
@@ -40,10 +40,10 @@ class NodeProgram:
 
     def __init__(self, session: ExecSession, name: str) -> None:
         self._session, self._name = session, name
-        self._waiting: dict[int, asyncio.Queue[tuple[_Head, bytes] | None]] = {}
+        self._waiting: dict[int, asyncio.Queue[tuple[_Envelope, bytes] | None]] = {}
         self._number = 0
-        self.hello: asyncio.Future[_Head] = asyncio.get_running_loop().create_future()
-        self._words = b""
+        self.hello: asyncio.Future[_Envelope] = asyncio.get_running_loop().create_future()
+        self._last_output = b""
         self._reader = asyncio.create_task(self._read(), name=f"program on {name}")
 
     @property
@@ -51,7 +51,9 @@ class NodeProgram:
         """True once it answers no more."""
         return self._reader.done()
 
-    async def ask(self, kind: type[_Found], do: str, *, at: str = "", limit: float = 2.0, **values: object) -> _Found:
+    async def request(
+        self, kind: type[_Response], do: str, *, at: str = "", limit: float = 2.0, **values: object
+    ) -> _Response:
         """Returns the answer to one question about the network ``at``. Each of its tests may take ``limit`` seconds.
         Raises ``Failed``, ``TimedOut`` or ``Disconnected``."""
         async with contextlib.aclosing(self.parts(do, at=at, limit=limit, **values)) as parts:
@@ -60,31 +62,31 @@ class NodeProgram:
         try:
             return msgspec.json.decode(last, type=kind, strict=False)
         except msgspec.DecodeError as error:
-            raise BadAnswer(f"{self._name} sent what is not understood: {error}.") from error
+            raise BadResponse(f"{self._name} sent what is not understood: {error}.") from error
 
     async def parts(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> AsyncGenerator[bytes, None]:
         """Yields the lines of an answer as they come, the whole one last. Raises as ``ask``."""
         if self.ended:
-            raise self._gone()
+            raise self._disconnected_error()
         self._number += 1
         number = self._number
         lines = self._waiting[number] = asyncio.Queue()
-        asked = {"id": number, "do": do, "at": at, "limit": limit, **values}
+        request = {"id": number, "do": do, "at": at, "limit": limit, **values}
         try:
-            await self._session.write(msgspec.json.encode(asked) + b"\n")
+            await self._session.write(msgspec.json.encode(request) + b"\n")
             while True:
                 try:
                     async with asyncio.timeout(4 * limit + 6):
-                        found = await lines.get()
+                        received = await lines.get()
                 except TimeoutError as error:
                     raise TimedOut(f"{self._name} did not answer while its networks were looked at.") from error
-                if found is None:
-                    raise self._gone()
-                head, line = found
+                if received is None:
+                    raise self._disconnected_error()
+                head, line = received
                 if head.problem:
-                    raise Failed(head.problem)
+                    raise RequestFailed(head.problem)
                 yield line
                 if not head.more:
                     return
@@ -104,27 +106,27 @@ class NodeProgram:
             while data := await self._session.read():
                 *lines, rest = (rest + data).split(b"\n")
                 for line in lines:
-                    self._take(line)
+                    self._on_line(line)
         except BackendError as error:
-            self._words = str(error).encode()
+            self._last_output = str(error).encode()
         finally:
             if not self.hello.done():
-                self.hello.set_exception(self._gone())
+                self.hello.set_exception(self._disconnected_error())
                 self.hello.exception()  # nobody may be waiting any more
             for queue in self._waiting.values():
                 queue.put_nowait(None)
 
-    def _take(self, line: bytes) -> None:
+    def _on_line(self, line: bytes) -> None:
         try:
-            head = _read_head(line)
+            head = _decode_envelope(line)
         except msgspec.DecodeError:
-            self._words = line or self._words  # a login shell that lets nobody in says why
+            self._last_output = line or self._last_output  # a login shell that lets nobody in says why
             return
         if head.hello is not None and not self.hello.done():
             self.hello.set_result(head)
         elif head.id in self._waiting:
             self._waiting[head.id].put_nowait((head, line))
 
-    def _gone(self) -> Disconnected:
-        words = self._words.decode("utf-8", "replace").strip().rstrip(".")[:200]
-        return Disconnected(f"Our program on {self._name} has ended{f': {words}' if words else ''}.")
+    def _disconnected_error(self) -> Disconnected:
+        output = self._last_output.decode("utf-8", "replace").strip().rstrip(".")[:200]
+        return Disconnected(f"Our program on {self._name} has ended{f': {output}' if output else ''}.")

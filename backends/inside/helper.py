@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from backends.api import Engine, EngineSession, ExecRequest, ExecSession, Json
 
 #: Seconds after which a helper that does not run yet is no longer being started.
-_STARTS = 60.0
+_ABANDONED_AFTER = 60.0
 #: Image with empty folders, made on the node and removed with its last container: the programs are the node's own.
 IMAGE = "dnet-tui/helper:1"
 #: Where it has the node's own files. Parts of other disks are left out, or containers there could not be removed.
@@ -35,7 +35,7 @@ _LINKS = (
 CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
 
 
-def equal_command(api_version: str = "", *, rootless: bool = False) -> str:
+def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
     """Returns the docker command that a helper equals, for the CLI that comes with an engine of that API version."""
     # CLI 25 (API 1.44) brought the new spelling, and CLI 29 refuses the old one.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
@@ -77,7 +77,7 @@ async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
     return (await _run(engine, IMAGE, command, host))[1]
 
 
-async def within(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
+async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
     """Runs a command in a container of its own in ``network``, as in ``docker run``. Pulls nothing. Raises
     ``BackendError``."""
     # An engine does not end a command with a terminal when its connection is lost, but a program without one, which
@@ -121,15 +121,15 @@ async def _run(
     # Its name tells whoever uses the docker CLI whose it is.
     params = {"name": f"dnet-tui-helper-{secrets.token_hex(3)}"}
     try:
-        made = await engine.call("POST", "/containers/create", params=params, body=spec)
+        created = await engine.call("POST", "/containers/create", params=params, body=spec)
     except NotFound:
         if image != IMAGE:
             raise
         name, _, tag = IMAGE.partition(":")
         source = {"fromSrc": "-", "repo": name, "tag": tag, "changes": f"LABEL {HELPER}=1"}
         await engine.call("POST", "/images/create", params=source, body=_image())
-        made = await engine.call("POST", "/containers/create", params=params, body=spec)
-    id = str(made["Id"]) if isinstance(made, dict) else ""
+        created = await engine.call("POST", "/containers/create", params=params, body=spec)
+    id = str(created["Id"]) if isinstance(created, dict) else ""
     try:
         session = await engine.attach(id)
     except BaseException:
@@ -146,8 +146,8 @@ async def sweep(engine: Engine) -> None:
     requests. Those that ran are removed by the engine. Never raises ``BackendError``."""
     params = {"all": "1", "filters": f'{{"label":["{HELPER}"],"status":["created"]}}'}
     with contextlib.suppress(BackendError):
-        found = await engine.call("GET", "/containers/json", params=params)
-        for one in found if isinstance(found, list) else ():
-            if isinstance(one, dict) and int(str(one["Created"])) < time.time() - _STARTS:
-                await engine.call("DELETE", f"/containers/{one['Id']}", params={"force": "1"})
+        containers = await engine.call("GET", "/containers/json", params=params)
+        for container in containers if isinstance(containers, list) else ():
+            if isinstance(container, dict) and int(str(container["Created"])) < time.time() - _ABANDONED_AFTER:
+                await engine.call("DELETE", f"/containers/{container['Id']}", params={"force": "1"})
         await engine.call("DELETE", f"/images/{IMAGE}")

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from backends.engine.paths import segment
 from backends.errors import NotFound
-from backends.inside import answers, helper
-from backends.inside.entrance import Way
+from backends.inside import helper, responses
+from backends.inside.probes import PrivilegeMethod
 from backends.model import Key, Kind, Snapshot
 
 if TYPE_CHECKING:
@@ -42,27 +42,29 @@ async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
 async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession:
     """Runs ``request`` in the network of a container, a task's or a node: with the node's programs as root there, else
     in a container that ends with its connection. Raises ``NeedsHelper`` or another ``BackendError``."""
-    node_id, container = place_of(cluster.snapshot, key)
+    node_id, container = locate(cluster.snapshot, key)
     if not request.tools:
-        program = await cluster.inside.into(node_id)
-        (entered,) = await cluster.inside.look((node_id,))
-        if cluster.nodes is not None and entered.way is not Way.HELPER:
-            first = await program.ask(answers.Process, "process", at=container)
-            sudo = "sudo -n " if entered.way is Way.SUDO else ""
+        program = await cluster.inside.probe(node_id)
+        (access,) = await cluster.inside.check_access((node_id,))
+        if cluster.nodes is not None and access.method is not PrivilegeMethod.HELPER:
+            first = await program.request(responses.InitProcess, "process", at=container)
+            sudo = "sudo -n " if access.method is PrivilegeMethod.SUDO else ""
             # Without a terminal, what a local command says on stderr would be lost.
-            words = shlex.join(
+            script = shlex.join(
                 ["sh", "-c", ("" if request.tty else "exec 2>&1; ") + _LINE, str(first.pid), *request.command]
             )
-            line = f"exec {sudo}nsenter -t {first.pid} -n unshare -m {words}"
+            line = f"exec {sudo}nsenter -t {first.pid} -n unshare -m {script}"
             session = await cluster.nodes.shell(node_id, replace(request, command=(line,)))
             if not request.stdin:
                 await session.write_eof()
             return session
     network = f"container:{container}" if container else "host"
-    return await helper.within(await cluster.engine_at(node_id), request.tools or helper.IMAGE, network, request)
+    return await helper.run_in_network(
+        await cluster.engine_at(node_id), request.tools or helper.IMAGE, network, request
+    )
 
 
-def place_of(snapshot: Snapshot, key: Key) -> tuple[str, str]:
+def locate(snapshot: Snapshot, key: Key) -> tuple[str, str]:
     """Returns the node of a container, task or node, and the container; that is empty for a node. Raises
     ``NotFound``."""
     if key.kind is Kind.NODE:

@@ -22,34 +22,34 @@ class Agent:
     """Server of the requests; keeps received datagrams until they are requested."""
 
     def __init__(self) -> None:
-        self.heard: Set[Tuple[int, str]] = set()
+        self.datagrams: Set[Tuple[int, str]] = set()
         self.nonce = b""
         self.listening: List[socket.socket] = []
 
-    def listen(self, asked: Dict[str, Any]) -> Dict[str, Any]:
+    def listen(self, request: Dict[str, Any]) -> Dict[str, Any]:
         """Returns ``ok`` by protocol and port, or the reason why it cannot listen there."""
-        self.nonce = str(asked["nonce"]).encode()
-        tcp = {str(port): self._tcp(int(port)) for port in asked.get("tcp", [])}
-        udp = self._udp([int(port) for port in asked.get("udp", [])])
+        self.nonce = str(request["nonce"]).encode()
+        tcp = {str(port): self._tcp(int(port)) for port in request.get("tcp", [])}
+        udp = self._udp([int(port) for port in request.get("udp", [])])
         return {"tcp": tcp, "udp": udp}
 
     def _tcp(self, port: int) -> str:
-        made = None
+        sock = None
         try:
             try:
-                made = socket.socket(socket.AF_INET6, socket.SOCK_STREAM)
-                made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+                sock = socket.socket(socket.AF_INET6, socket.SOCK_STREAM)
+                sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
             except OSError:
-                made = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            made.bind(("", port))
-            made.listen(16)
+                sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            sock.bind(("", port))
+            sock.listen(16)
         except OSError as error:
-            if made is not None:
-                made.close()
+            if sock is not None:
+                sock.close()
             return error.strerror or str(error)
-        self.listening.append(made)
-        _begin(self._accept, made)
+        self.listening.append(sock)
+        _spawn(self._accept, sock)
         return "ok"
 
     def _accept(self, server: socket.socket) -> None:
@@ -68,59 +68,59 @@ class Agent:
         raw = False
         for family in (socket.AF_INET, socket.AF_INET6):
             try:
-                made = socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_UDP)
+                sock = socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_UDP)
             except OSError:
                 continue
-            _begin(self._hear_raw, made, family, set(ports))
+            _spawn(self._receive_raw, sock, family, set(ports))
             raw = raw or family == socket.AF_INET
         if raw:
             return {str(port): "ok" for port in ports}
         return {str(port): self._bind_udp(port) for port in ports}
 
     def _bind_udp(self, port: int) -> str:
-        made = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         try:
-            made.bind(("", port))
+            sock.bind(("", port))
         except OSError as error:
-            made.close()
+            sock.close()
             return error.strerror or str(error)
-        self.listening.append(made)
-        _begin(self._hear, made, port)
+        self.listening.append(sock)
+        _spawn(self._receive, sock, port)
         return "ok"
 
-    def _hear_raw(self, made: socket.socket, family: int, ports: Set[int]) -> None:
+    def _receive_raw(self, sock: socket.socket, family: int, ports: Set[int]) -> None:
         while True:
-            data = made.recv(2048)
+            data = sock.recv(2048)
             if family == socket.AF_INET:
                 data = data[(data[0] & 15) * 4 :]
             if len(data) < 8:
                 continue
             port = data[2] * 256 + data[3]
             if port in ports:
-                self._note(port, data[8:])
+                self._record(port, data[8:])
 
-    def _hear(self, made: socket.socket, port: int) -> None:
+    def _receive(self, sock: socket.socket, port: int) -> None:
         while True:
-            self._note(port, made.recv(2048))
+            self._record(port, sock.recv(2048))
 
-    def _note(self, port: int, data: bytes) -> None:
+    def _record(self, port: int, data: bytes) -> None:
         if self.nonce and data.startswith(self.nonce):
-            self.heard.add((port, data[:200].decode("ascii", "replace")))
+            self.datagrams.add((port, data[:200].decode("ascii", "replace")))
 
-    def connect(self, asked: Dict[str, Any]) -> Dict[str, Any]:
+    def connect(self, request: Dict[str, Any]) -> Dict[str, Any]:
         """Returns ``[host, port, result]``: ``ours`` (our own listener), ``open``, ``refused``, ``silent``, or the
         error."""
         results: List[List[Any]] = []
 
-        def one(host: str, port: int) -> None:
-            results.append([host, port, self._connect(host, port, float(asked.get("limit", 3)))])
+        def attempt(host: str, port: int) -> None:
+            results.append([host, port, self._connect(host, port, float(request.get("limit", 3)))])
 
-        _together(one, asked["to"])
+        _run_parallel(attempt, request["to"])
         return {"results": results}
 
     def _connect(self, host: str, port: int, limit: float) -> str:
         try:
-            made = socket.create_connection((host, port), limit)
+            sock = socket.create_connection((host, port), limit)
         except socket.timeout:
             return "silent"
         except ConnectionRefusedError:
@@ -128,66 +128,66 @@ class Agent:
         except OSError as error:
             return error.strerror or str(error)
         try:
-            made.settimeout(0.7)
-            return "ours" if self.nonce and self.nonce in made.recv(256) else "open"
+            sock.settimeout(0.7)
+            return "ours" if self.nonce and self.nonce in sock.recv(256) else "open"
         except OSError:
             return "open"
         finally:
-            made.close()
+            sock.close()
 
-    def send(self, asked: Dict[str, Any]) -> Dict[str, Any]:
+    def send(self, request: Dict[str, Any]) -> Dict[str, Any]:
         """Sends ``text`` three times as a datagram; returns ``[host, port, "ok" or the error]``."""
-        text = str(asked["text"]).encode()
+        text = str(request["text"]).encode()
         results: List[List[Any]] = []
-        for host, port in asked["to"]:
-            said = "ok"
+        for host, port in request["to"]:
+            result = "ok"
             for _ in range(3):
                 try:
                     family, kind, proto, _name, address = socket.getaddrinfo(host, port, 0, socket.SOCK_DGRAM)[0]
-                    made = socket.socket(family, kind, proto)
-                    made.sendto(text, address)
-                    made.close()
+                    sock = socket.socket(family, kind, proto)
+                    sock.sendto(text, address)
+                    sock.close()
                 except OSError as error:
-                    said = error.strerror or str(error)
-            results.append([host, port, said])
+                    result = error.strerror or str(error)
+            results.append([host, port, result])
         return {"results": results}
 
-    def told(self, asked: Dict[str, Any]) -> Dict[str, Any]:
+    def received(self, request: Dict[str, Any]) -> Dict[str, Any]:
         """Returns the datagrams received so far that begin with the nonce: ``[port, text]``."""
-        return {"heard": sorted(self.heard)}
+        return {"heard": sorted(self.datagrams)}
 
-    def stop(self, asked: Dict[str, Any]) -> Dict[str, Any]:
+    def stop(self, request: Dict[str, Any]) -> Dict[str, Any]:
         """Frees all ports: the engine needs them as soon as it joins."""
-        for made in self.listening:
+        for sock in self.listening:
             try:
-                made.shutdown(socket.SHUT_RDWR)  # else a thread waiting in accept keeps it
+                sock.shutdown(socket.SHUT_RDWR)  # else a thread waiting in accept keeps it
             except OSError:
                 pass
-            made.close()
+            sock.close()
         self.listening = []
         return {}
 
-    def answer(self, line: str) -> None:
+    def handle(self, line: str) -> None:
         """Handles one request; writes its answer when it is there."""
-        asked = json.loads(line)
+        request = json.loads(line)
         handler = {
             "listen": self.listen,
             "connect": self.connect,
             "send": self.send,
-            "told": self.told,
+            "told": self.received,
             "stop": self.stop,
-        }[asked["do"]]
+        }[request["do"]]
         try:
-            found = handler(asked)
+            response = handler(request)
         except Exception as error:
-            found = {"problem": "%s: %s" % (type(error).__name__, error)}
-        found["id"] = asked["id"]
+            response = {"problem": "%s: %s" % (type(error).__name__, error)}
+        response["id"] = request["id"]
         with _lock:
-            sys.stdout.write(json.dumps(found) + "\n")
+            sys.stdout.write(json.dumps(response) + "\n")
             sys.stdout.flush()
 
 
-def _begin(function: Any, *arguments: Any) -> None:
+def _spawn(function: Any, *arguments: Any) -> None:
     def run() -> None:
         try:
             function(*arguments)
@@ -199,7 +199,7 @@ def _begin(function: Any, *arguments: Any) -> None:
     thread.start()
 
 
-def _together(function: Any, pairs: Any) -> None:
+def _run_parallel(function: Any, pairs: Any) -> None:
     threads = [threading.Thread(target=function, args=tuple(pair)) for pair in pairs]
     for thread in threads:
         thread.daemon = True
@@ -223,7 +223,7 @@ def main() -> None:
         rest = lines.pop()
         for line in lines:
             if line.strip():
-                _begin(agent.answer, line.decode())
+                _spawn(agent.handle, line.decode())
     os._exit(0)
 
 

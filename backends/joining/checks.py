@@ -8,14 +8,14 @@ from enum import StrEnum
 
 from backends.errors import BackendError
 from backends.joining.machine import Facts
-from backends.joining.ports import GOSSIP_PORT, MANAGER_PORT, Arrives, Probe, Tried, manager_port
+from backends.joining.ports import GOSSIP_PORT, MANAGER_PORT, PortResults, Probe, Reachability, manager_port
 from backends.model import EngineInfo, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 
 #: Seconds of clock skew that are worth a warning, and from which a new certificate may not be valid yet: swarmkit dates
 #: certificates back by an hour.
-SKEW, TOO_MUCH = 1.0, 3300.0
+WARN_SKEW, MAX_SKEW = 1.0, 3300.0
 
 
 class CheckState(StrEnum):
@@ -45,14 +45,14 @@ class Check:
     state: CheckState
     short: str = ""
     """Text for a cell of a table."""
-    sentence: str = ""
+    message: str = ""
     """Full text, if there is anything to say."""
-    mend: str = ""
+    fix: str = ""
     """Command to run on the machine that fixes the problem; empty where there is none."""
 
 
 @dataclass(frozen=True, slots=True)
-class Looked:
+class PreflightResults:
     """Answers of a machine so far; ``None`` where it was not asked yet."""
 
     login: str = ""
@@ -63,7 +63,7 @@ class Looked:
     facts: Facts | None = None
     engine: EngineInfo | None = None
     engine_problem: BackendError | None = None
-    tried: Tried | None = None
+    ports: PortResults | None = None
     ahead: float | None = None
     """Seconds by which its clock is ahead of this manager's."""
 
@@ -76,46 +76,53 @@ def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
     return ((managers, "tcp"), (GOSSIP_PORT, "tcp"), (GOSSIP_PORT, "udp"), (data_port, "udp"))
 
 
-def judge(looked: Looked, role: str, snapshot: Snapshot, *, managers_beside: int = 0) -> tuple[Check, ...]:
+def evaluate(
+    preflight: PreflightResults, role: str, snapshot: Snapshot, *, other_managers: int = 0
+) -> tuple[Check, ...]:
     """Judges all checks of a machine that is to be a ``worker`` or a ``manager``. ``managers_beside`` counts the other
     machines that are to join as managers."""
-    found = [_ssh(looked)]
-    blocked = CheckState.NONE if looked.problem is not None else CheckState.WAIT
-    info = looked.engine
+    checks = [_ssh(preflight)]
+    blocked = CheckState.NONE if preflight.problem is not None else CheckState.WAIT
+    info = preflight.engine
     if info is None:
-        if looked.engine_problem is not None:
-            found.append(Check("engine", CheckState.STOP, "none", _said(looked.engine_problem)))
+        if preflight.engine_problem is not None:
+            checks.append(Check("engine", CheckState.STOP, "none", _format_error(preflight.engine_problem)))
             blocked = CheckState.NONE
         else:
-            found.append(Check("engine", blocked))
-        found += [Check(id, blocked) for id in ("swarm", "name")]
+            checks.append(Check("engine", blocked))
+        checks += [Check(id, blocked) for id in ("swarm", "name")]
     else:
-        found += [_engine(info, snapshot), _membership(info, snapshot), _name(info, snapshot)]
-    found.append(_clock(looked) if looked.facts is not None else Check("clock", blocked))
-    tried = looked.tried
-    if tried is not None and info is not None and info.swarm.state not in ("", "inactive"):
-        tried = replace(tried, busy=())  # its own engine uses them
-    if tried is None:
-        found += [Check(f"{port}/{protocol}", blocked) for port, protocol in ports_of(snapshot)]
+        checks += [_engine(info, snapshot), _membership(info, snapshot), _name(info, snapshot)]
+    checks.append(_clock(preflight) if preflight.facts is not None else Check("clock", blocked))
+    ports = preflight.ports
+    if ports is not None and info is not None and info.swarm.state not in ("", "inactive"):
+        ports = replace(ports, busy=())  # its own engine uses them
+    if ports is None:
+        checks += [Check(f"{port}/{protocol}", blocked) for port, protocol in ports_of(snapshot)]
     else:
-        found += [_port(tried, port, protocol, role) for port, protocol in ports_of(snapshot)]
-    found.append(_modules(looked.facts) if looked.facts is not None else Check("modules", blocked))
+        checks += [_port(ports, port, protocol, role) for port, protocol in ports_of(snapshot)]
+    checks.append(_modules(preflight.facts) if preflight.facts is not None else Check("modules", blocked))
     if role == "manager":
-        found += _managers(snapshot, managers_beside)
-    return tuple(found)
+        checks += _managers(snapshot, other_managers)
+    return tuple(checks)
 
 
-def _said(error: BackendError) -> str:
+def _format_error(error: BackendError) -> str:
     return f"{error} {error.hint}".strip()
 
 
-def _ssh(looked: Looked) -> Check:
-    if looked.problem is not None:
+def _ssh(preflight: PreflightResults) -> Check:
+    if preflight.problem is not None:
         short = {"HostKeyChanged": "key", "HostKeyUnknown": "key", "HostKeyRevoked": "key", "AuthRefused": "login"}
-        return Check("ssh", CheckState.STOP, short.get(type(looked.problem).__name__, "none"), _said(looked.problem))
-    if looked.rtt is None:
+        return Check(
+            "ssh",
+            CheckState.STOP,
+            short.get(type(preflight.problem).__name__, "none"),
+            _format_error(preflight.problem),
+        )
+    if preflight.rtt is None:
         return Check("ssh", CheckState.WAIT)
-    return Check("ssh", CheckState.OK, f"{max(1, round(looked.rtt * 1000))} ms")
+    return Check("ssh", CheckState.OK, f"{max(1, round(preflight.rtt * 1000))} ms")
 
 
 def _engine(info: EngineInfo, snapshot: Snapshot) -> Check:
@@ -135,10 +142,10 @@ def _engine(info: EngineInfo, snapshot: Snapshot) -> Check:
         tail = (
             f"; {also} {'is' if ',' not in also and ' and ' not in also else 'are'} of that version too" if also else ""
         )
-        sentence = (
+        message = (
             f"{info.version}; the swarm has {usual} on {plural(versions.count(usual), 'node')}. It may join{tail}."
         )
-        return Check("engine", CheckState.WARN, short, sentence)
+        return Check("engine", CheckState.WARN, short, message)
     return Check("engine", CheckState.OK, short)
 
 
@@ -151,26 +158,26 @@ def _membership(info: EngineInfo, snapshot: Snapshot) -> Check:
     ):
         return Check("swarm", CheckState.STOP, "this", "It is already a node of this swarm.")
     if member.state == "pending":
-        sentence = "It is already trying to join a swarm; that must be ended first."
-        return Check("swarm", CheckState.STOP, "pending", sentence, "docker swarm leave --force")
+        message = "It is already trying to join a swarm; that must be ended first."
+        return Check("swarm", CheckState.STOP, "pending", message, "docker swarm leave --force")
     if member.state == "locked":
         return Check(
             "swarm", CheckState.STOP, "locked", "It is a locked manager of a swarm.", "docker swarm leave --force"
         )
     if member.state == "error" and not member.node_id:
-        sentence = (
+        message = (
             f"It could not join a swarm, or cannot work as a node of one: {member.error or 'it does not say why'}."
         )
-        return Check("swarm", CheckState.STOP, "error", sentence, "docker swarm leave --force")
+        return Check("swarm", CheckState.STOP, "error", message, "docker swarm leave --force")
     managers = listing([address for _, address in member.remote_managers], 2)
-    sentence = f"It is in another swarm{f', of {managers}' if managers else ''}: {member.error or member.state}."
+    message = f"It is in another swarm{f', of {managers}' if managers else ''}: {member.error or member.state}."
     if member.control_available:
-        sentence += " It is a manager there: leaving may cost that swarm its quorum, or all of it."
+        message += " It is a manager there: leaving may cost that swarm its quorum, or all of it."
     return Check(
         "swarm",
         CheckState.STOP,
         "other",
-        sentence,
+        message,
         f"docker swarm leave{' --force' if member.control_available else ''}",
     )
 
@@ -180,34 +187,36 @@ def _name(info: EngineInfo, snapshot: Snapshot) -> Check:
     if not same:
         return Check("name", CheckState.OK, "free")
     if all(node.state == "down" for node in same):
-        sentence = (
+        message = (
             f"A node {info.name} is in the list and down. If that was this machine, remove the old entry afterwards."
         )
-        return Check("name", CheckState.WARN, "down", sentence)
-    sentence = f"Its host name is {info.name}, like a node of this swarm: two of one name are hard to tell apart."
-    return Check("name", CheckState.FAIL, "taken", sentence, f"hostnamectl set-hostname {_other(info.name, snapshot)}")
+        return Check("name", CheckState.WARN, "down", message)
+    message = f"Its host name is {info.name}, like a node of this swarm: two of one name are hard to tell apart."
+    return Check(
+        "name", CheckState.FAIL, "taken", message, f"hostnamectl set-hostname {_suggest_name(info.name, snapshot)}"
+    )
 
 
-def _other(name: str, snapshot: Snapshot) -> str:
+def _suggest_name(name: str, snapshot: Snapshot) -> str:
     """Returns a similar name that is free."""
     stem = name.rstrip("0123456789") or f"{name}-"
     taken = {node.hostname for node in snapshot.nodes.values()}
     return next(text for text in (f"{stem}{number}" for number in range(1, 10_000)) if text not in taken)
 
 
-def _clock(looked: Looked) -> Check:
-    ahead, unsure = looked.ahead, looked.facts.unsure if looked.facts is not None else 0.0
+def _clock(preflight: PreflightResults) -> Check:
+    ahead, uncertainty = preflight.ahead, preflight.facts.uncertainty if preflight.facts is not None else 0.0
     if ahead is None:
         return Check("clock", CheckState.UNKNOWN, "", "Its clock could not be read: not tested.")
-    short = f"{'+' if ahead >= 0 else '−'}{_span(abs(ahead))}" if abs(ahead) > unsure else f"±{_span(unsure)}"
-    if abs(ahead) - unsure <= SKEW:
+    short = f"{'+' if ahead >= 0 else '−'}{_span(abs(ahead))}" if abs(ahead) > uncertainty else f"±{_span(uncertainty)}"
+    if abs(ahead) - uncertainty <= WARN_SKEW:
         return Check("clock", CheckState.OK, short)
     where = "ahead of" if ahead > 0 else "behind"
-    sentence = f"Its clock is {_span(abs(ahead))} {where} this manager's"
-    mend = "timedatectl set-ntp true"
-    if abs(ahead) >= TOO_MUCH:
-        return Check("clock", CheckState.FAIL, short, f"{sentence}: certificates may not be valid there.", mend)
-    return Check("clock", CheckState.WARN, short, f"{sentence}: times of events and logs will be off.", mend)
+    message = f"Its clock is {_span(abs(ahead))} {where} this manager's"
+    fix = "timedatectl set-ntp true"
+    if abs(ahead) >= MAX_SKEW:
+        return Check("clock", CheckState.FAIL, short, f"{message}: certificates may not be valid there.", fix)
+    return Check("clock", CheckState.WARN, short, f"{message}: times of events and logs will be off.", fix)
 
 
 def _span(seconds: float) -> str:
@@ -237,31 +246,37 @@ def _modules(facts: Facts) -> Check:
     )
 
 
-def _port(tried: Tried, port: int, protocol: str, role: str) -> Check:
+def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
     id = f"{port}/{protocol}"
     managers = protocol == "tcp" and port != GOSSIP_PORT
     # Managers may have different ports, but a machine that joins takes the usual one.
     probes = [
-        p for p in tried.probes if p.protocol == protocol and (p.port != GOSSIP_PORT if managers else p.port == port)
+        p for p in ports.probes if p.protocol == protocol and (p.port != GOSSIP_PORT if managers else p.port == port)
     ]
-    if protocol == "tcp" and (MANAGER_PORT if managers else port) in tried.busy:
-        sentence = "Another program uses this port there: the engine could not listen."
-        return Check(id, CheckState.FAIL, "in use", sentence)
+    if protocol == "tcp" and (MANAGER_PORT if managers else port) in ports.busy:
+        message = "Another program uses this port there: the engine could not listen."
+        return Check(id, CheckState.FAIL, "in use", message)
     if managers and role == "worker":
         # Only managers are connected to on this port; it matters once the worker is promoted.
-        probes = [p for p in probes if not p.inward] or probes
-    there = [p for p in probes if p.inward and p.arrives is Arrives.NO]
-    back = [p for p in probes if not p.inward and p.arrives is Arrives.NO]
-    if there or back:
-        arrow = "⇄" if there and back else "→" if there else "←"
-        mend = _filter(there[0].port, protocol) if there else ""
-        return Check(id, CheckState.FAIL, arrow, " ".join(_lost(protocol, probes, there, back)), mend)
+        probes = [p for p in probes if not p.inbound] or probes
+    inbound_failures = [p for p in probes if p.inbound and p.result is Reachability.NO]
+    outbound_failures = [p for p in probes if not p.inbound and p.result is Reachability.NO]
+    if inbound_failures or outbound_failures:
+        arrow = "⇄" if inbound_failures and outbound_failures else "→" if inbound_failures else "←"
+        fix = _allow_command(inbound_failures[0].port, protocol) if inbound_failures else ""
+        return Check(
+            id,
+            CheckState.FAIL,
+            arrow,
+            " ".join(_describe_failures(protocol, probes, inbound_failures, outbound_failures)),
+            fix,
+        )
     if not probes:
         return Check(id, CheckState.UNKNOWN, "", "Not tested: no node of the swarm could be asked.")
-    unknown = [p for p in probes if p.arrives is Arrives.UNKNOWN]
+    unknown = [p for p in probes if p.result is Reachability.UNKNOWN]
     if unknown:
-        mark = CheckState.UNKNOWN if len(unknown) == len(probes) else CheckState.OK
-        return Check(id, mark, "?" if mark is CheckState.OK else "", f"Not tested {_untested(unknown)}.")
+        state = CheckState.UNKNOWN if len(unknown) == len(probes) else CheckState.OK
+        return Check(id, state, "?" if state is CheckState.OK else "", f"Not tested {_untested(unknown)}.")
     return Check(id, CheckState.OK)
 
 
@@ -273,35 +288,45 @@ def _untested(probes: Sequence[Probe]) -> str:
     return "; ".join(f"with {listing(list(nodes), 3)}: {reason}" for reason, nodes in by_reason.items())
 
 
-def _lost(protocol: str, probes: Sequence[Probe], there: Sequence[Probe], back: Sequence[Probe]) -> Iterator[str]:
+def _describe_failures(
+    protocol: str, probes: Sequence[Probe], inbound_failures: Sequence[Probe], outbound_failures: Sequence[Probe]
+) -> Iterator[str]:
     verb = "Does not arrive" if protocol == "udp" else "Gets no connection"
-    if there:
-        of = sum(1 for p in probes if p.inward and p.arrives is not Arrives.UNKNOWN)
-        many = f"any of {plural(of, 'node')}" if len(there) == of and of > 1 else listing([p.node for p in there], 3)
-        yield f"{verb} there from {many} ({there[0].note})."
-    if back:
-        yield f"{verb} from there at {listing([p.node for p in back], 3)} ({back[0].note})."
-    if there and not back and any(p.arrives is Arrives.YES for p in probes if not p.inward):
+    if inbound_failures:
+        tested = sum(1 for p in probes if p.inbound and p.result is not Reachability.UNKNOWN)
+        sources = (
+            f"any of {plural(tested, 'node')}"
+            if len(inbound_failures) == tested and tested > 1
+            else listing([p.node for p in inbound_failures], 3)
+        )
+        yield f"{verb} there from {sources} ({inbound_failures[0].note})."
+    if outbound_failures:
+        yield f"{verb} from there at {listing([p.node for p in outbound_failures], 3)} ({outbound_failures[0].note})."
+    if (
+        inbound_failures
+        and not outbound_failures
+        and any(p.result is Reachability.YES for p in probes if not p.inbound)
+    ):
         yield "The other direction works: a packet filter on that machine, or before it."
-    elif back and not there:
-        where = back[0].node if len(back) == 1 else "the nodes"
+    elif outbound_failures and not inbound_failures:
+        where = outbound_failures[0].node if len(outbound_failures) == 1 else "the nodes"
         yield f"A packet filter at {where}, or one there that lets nothing out."
 
 
-def _filter(port: int, protocol: str) -> str:
+def _allow_command(port: int, protocol: str) -> str:
     return command_line("iptables -I INPUT -p", protocol, "--dport", port, "-j", "ACCEPT")
 
 
-def _managers(snapshot: Snapshot, beside: int) -> Iterator[Check]:
+def _managers(snapshot: Snapshot, other_managers: int) -> Iterator[Check]:
     before = sum(1 for node in snapshot.nodes.values() if node.role == "manager")
-    after = before + beside + 1
+    after = before + other_managers + 1
     if after % 2:
         return
-    sentence = (
+    message = (
         f"{after} managers survive the loss of {(after - 1) // 2}, as {after - 1} do. An odd number is better: "
         f"{after + 1}, or keep {after - 1}."
     )
-    yield Check("managers", CheckState.WARN, f"{after}", sentence)
+    yield Check("managers", CheckState.WARN, f"{after}", message)
 
 
 def worst(checks: Sequence[Check]) -> CheckState:

@@ -8,7 +8,7 @@ from ipaddress import ip_interface
 from backends.routes import NodeRoutes
 
 #: Prefixes of interfaces that lead to containers of this machine only.
-_INNER = ("docker", "br-", "veth", "virbr", "cni", "flannel", "cali", "podman", "lxc", "lxd")
+_LOCAL_ONLY = ("docker", "br-", "veth", "virbr", "cni", "flannel", "cali", "podman", "lxc", "lxd")
 #: Prefixes of tunnels: their packets are small.
 _TUNNELS = ("tun", "tap", "wg", "tailscale", "ppp", "zt", "nebula", "ipsec")
 #: MTU below which overlay packets have to be made smaller by hand.
@@ -24,13 +24,13 @@ class Address:
     prefix: int = 0
     mtu: int = 0
     up: bool = True
-    way_out: bool = False
+    has_default_route: bool = False
     """True if it is on the interface of the default route."""
 
     @property
-    def inner(self) -> bool:
+    def local_only(self) -> bool:
         """True if it leads to containers of this machine only."""
-        return self.interface.startswith(_INNER)
+        return self.interface.startswith(_LOCAL_ONLY)
 
     @property
     def tunnel(self) -> bool:
@@ -45,29 +45,29 @@ class Address:
     @property
     def note(self) -> str:
         """Reason for or against it, in a few words."""
-        if self.inner:
+        if self.local_only:
             return "containers of this machine only"
         if not self.up:
             return "down"
         if self.tunnel:
             return "tunnel: small packets"
-        return "default route" if self.way_out else "another network"
+        return "default route" if self.has_default_route else "another network"
 
 
 def addresses_of(machine: NodeRoutes | None) -> tuple[Address, ...]:
     """Returns all addresses of a machine, the best first."""
-    found: list[Address] = []
+    addresses: list[Address] = []
     for interface in machine.interfaces if machine is not None else ():
         for text in interface.addresses:
             try:
                 address = ip_interface(text)
             except ValueError:
                 continue
-            way_out = machine is not None and interface.name == machine.way_out
+            is_default = machine is not None and interface.name == machine.default_interface
             prefix = address.network.prefixlen
-            found.append(Address(str(address.ip), interface.name, prefix, interface.mtu, interface.up, way_out))
-    return tuple(sorted(found, key=_rank))
+            addresses.append(Address(str(address.ip), interface.name, prefix, interface.mtu, interface.up, is_default))
+    return tuple(sorted(addresses, key=_rank))
 
 
-def _rank(one: Address) -> tuple[bool, bool, bool, bool, bool]:
-    return one.inner, not one.up, ":" in one.text, not one.way_out, one.tunnel
+def _rank(address: Address) -> tuple[bool, bool, bool, bool, bool]:
+    return address.local_only, not address.up, ":" in address.text, not address.has_default_route, address.tunnel

@@ -14,9 +14,9 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.spec import nested
 from backends.change.swarm.requests import SwarmJoin, SwarmLeave
 from backends.errors import BackendError
-from backends.joining.door import Door
+from backends.joining.connector import JoinTarget
 from backends.joining.preflight import join_address
-from backends.joining.ways import Guest
+from backends.joining.sender import RemoteChangeSender
 from backends.model import Changes, Node
 from backends.quoting import over_ssh
 from backends.state.feed.clock import Clock, SystemClock
@@ -24,9 +24,9 @@ from backends.state.feed.clock import Clock, SystemClock
 #: Steps of a join, in this order.
 STEPS = ("connect", "token", "join", "certificate", "ready", "networks")
 #: Limits in seconds: for a joined node to become ready, and for its networks to appear.
-_READY, _NETWORKS = 60.0, 8.0
+_READY_TIMEOUT, _NETWORKS_TIMEOUT = 60.0, 8.0
 #: Seconds between two checks of an attempt that the engine continues.
-LOOK = 5.0
+POLL_INTERVAL = 5.0
 
 
 class JoinPhase(StrEnum):
@@ -51,15 +51,15 @@ class JoinProgress:
     phase: JoinPhase = JoinPhase.RUNNING
     done: tuple[str, ...] = ()
     """Completed steps, of ``STEPS``."""
-    began: float = 0.0
+    started_at: float = 0.0
     """Seconds since the epoch."""
-    sentence: str = ""
+    message: str = ""
     hint: str = ""
-    said: str = ""
+    engine_error: str = ""
     """The engine's own words."""
-    there: str = ""
+    node_state: str = ""
     """State of its membership, as its engine reports it: ``pending``, ``active``."""
-    asked: float = 0.0
+    polled_at: float = 0.0
     """Time of that report."""
     node_id: str = ""
     remote: str = ""
@@ -74,150 +74,154 @@ class JoinProgress:
 
 
 @dataclass(slots=True)
-class Joining:
+class JoinOperation:
     """Join of one machine; ``told`` is called after each step."""
 
-    guest: Guest
+    target: JoinTarget
     cluster: Cluster
-    door: Door
-    told: Callable[[JoinProgress], None]
+    sender: RemoteChangeSender
+    on_progress: Callable[[JoinProgress], None]
     advertise: str = ""
     """Address at which others reach it; empty lets the engine choose."""
     clock: Clock = field(default_factory=SystemClock)
     progress: JoinProgress = field(default_factory=lambda: JoinProgress("worker"))
 
-    def _note(self, *, done: str = "", **values: object) -> None:
+    def _update(self, *, done: str = "", **values: object) -> None:
         steps = (*self.progress.done, done) if done and done not in self.progress.done else self.progress.done
         self.progress = replace(self.progress, done=steps, **values)  # type: ignore[arg-type]
-        self.told(self.progress)
+        self.on_progress(self.progress)
 
     async def run(self, role: str) -> JoinProgress:
         """Joins as ``worker`` or ``manager``. The progress holds any failure; raises ``ReadOnly`` and ``OSError`` (the
         journal cannot be written) before anything was sent."""
-        self.progress = JoinProgress(role, began=self.clock.time())
-        self._note(done="connect")
+        self.progress = JoinProgress(role, started_at=self.clock.time())
+        self._update(done="connect")
         remote = join_address(self.cluster.snapshot)
         try:
             token = await _token(self.cluster.engine, role)
         except BackendError as error:
             self._refused(str(error), error.hint, error.original)
             return self.progress
-        self._note(done="token")
+        self._update(done="token")
         if not remote:
             self._refused(
                 "The address of this manager for other machines is not known.", "docker swarm init --advertise-addr"
             )
             return self.progress
         request = join_request(remote, token, self.advertise)
-        where = self.guest.login
-        self._note(remote=remote, command=over_ssh([where], redacted_line(request)))
-        outcome = await self.door.send(request, self.guest.engine, where)
-        await self._sent(outcome)
+        where = self.target.login
+        self._update(remote=remote, command=over_ssh([where], redacted_line(request)))
+        outcome = await self.sender.send(request, self.target.engine, where)
+        await self._handle_outcome(outcome)
         return self.progress
 
-    async def _sent(self, outcome: Outcome) -> None:
-        said = outcome.error.original if outcome.error is not None else ""
+    async def _handle_outcome(self, outcome: Outcome) -> None:
+        engine_error = outcome.error.original if outcome.error is not None else ""
         if outcome.state is OutcomeState.DONE:
-            self._note(done="join")
+            self._update(done="join")
             await self.follow()
         elif outcome.state is OutcomeState.UNKNOWN:
-            self._note(done="join", phase=JoinPhase.PENDING, sentence=outcome.sentence, hint=outcome.hint, said=said)
+            self._update(
+                done="join", phase=JoinPhase.PENDING, message=outcome.message, hint=outcome.hint, said=engine_error
+            )
         else:
-            self._refused(outcome.sentence, outcome.hint, said)
+            self._refused(outcome.message, outcome.hint, engine_error)
 
-    def _refused(self, sentence: str, hint: str = "", said: str = "") -> None:
-        self._note(phase=JoinPhase.REFUSED, sentence=sentence, hint=hint, said=said)
+    def _refused(self, message: str, hint: str = "", engine_error: str = "") -> None:
+        self._update(phase=JoinPhase.REFUSED, message=message, hint=hint, said=engine_error)
 
     async def follow(self) -> None:
         """Watches the join until the node is ready; returns at once for a pending one."""
-        if not await self.look():
+        if not await self.poll():
             return
         node = await self._ready(self.progress.node_id)
         if node is None:
-            sentence = f"It has joined, but is not ready after {_READY:g} s."
-            self._note(phase=JoinPhase.JOINED, sentence=sentence, hint="Its row in Nodes says why.")
+            message = f"It has joined, but is not ready after {_READY_TIMEOUT:g} s."
+            self._update(phase=JoinPhase.JOINED, message=message, hint="Its row in Nodes says why.")
             return
-        self._note(done="ready")
+        self._update(done="ready")
         if await self._networks():
-            self._note(done="networks")
-        took = self.clock.time() - self.progress.began
-        self._note(
+            self._update(done="networks")
+        took = self.clock.time() - self.progress.started_at
+        self._update(
             phase=JoinPhase.JOINED,
-            sentence=f"{node.name} is ready as a {node.role}, in {took:.1f} s.",
+            message=f"{node.name} is ready as a {node.role}, in {took:.1f} s.",
             hint="",
             said="",
         )
 
-    async def look(self) -> bool:
+    async def poll(self) -> bool:
         """Asks its engine for the membership; returns whether it is a node."""
         try:
-            member = (await self.guest.engine.info()).swarm
+            member = (await self.target.engine.info()).swarm
         except BackendError as error:
-            self._note(there="", asked=self.clock.time(), sentence=f"Its engine does not answer: {error}")
+            self._update(there="", asked=self.clock.time(), message=f"Its engine does not answer: {error}")
             return False
-        self._note(there=member.state, asked=self.clock.time(), node_id=member.node_id)
+        self._update(there=member.state, asked=self.clock.time(), node_id=member.node_id)
         if member.state != "active":
             if member.state in ("", "inactive"):
-                self._note(phase=JoinPhase.ENDED, sentence="It is a plain engine: the attempt has ended.", hint="")
+                self._update(phase=JoinPhase.ENDED, message="It is a plain engine: the attempt has ended.", hint="")
             elif member.state == "error":
-                sentence = f"{self.guest.login} has not joined, and its engine has given up."
-                self._note(phase=JoinPhase.GAVE_UP, sentence=sentence, hint="", said=member.error)
+                message = f"{self.target.login} has not joined, and its engine has given up."
+                self._update(phase=JoinPhase.GAVE_UP, message=message, hint="", said=member.error)
             elif self.progress.phase is JoinPhase.RUNNING:
-                self._note(
-                    phase=JoinPhase.PENDING, sentence=member.error or "It is not in the swarm yet, but still trying."
+                self._update(
+                    phase=JoinPhase.PENDING, message=member.error or "It is not in the swarm yet, but still trying."
                 )
             return False
-        self._note(done="certificate", phase=JoinPhase.RUNNING)
+        self._update(done="certificate", phase=JoinPhase.RUNNING)
         return True
 
     async def _ready(self, node_id: str) -> Node | None:
         """Waits until the managers report the node ready; returns ``None`` if they do not in time."""
-        heard = asyncio.Event()
+        changed = asyncio.Event()
 
         def listen(_: Changes) -> None:
-            heard.set()
+            changed.set()
 
-        end = self.cluster.subscribe(listen)
+        unsubscribe = self.cluster.subscribe(listen)
         try:
-            async with asyncio.timeout(_READY):
+            async with asyncio.timeout(_READY_TIMEOUT):
                 while True:
-                    heard.clear()
+                    changed.clear()
                     node = self.cluster.snapshot.nodes.get(node_id)
                     if node is not None and node.state == "ready":
                         return node
-                    await heard.wait()
+                    await changed.wait()
         except TimeoutError:
             return None
         finally:
-            end()
+            unsubscribe()
 
     async def _networks(self) -> bool:
         """Waits for the swarm's own networks; returns whether they have appeared."""
-        with_limit = self.clock.monotonic() + _NETWORKS
+        deadline = self.clock.monotonic() + _NETWORKS_TIMEOUT
         while True:
             try:
-                found = await self.guest.engine.call("GET", "/networks")
+                networks = await self.target.engine.call("GET", "/networks")
             except BackendError:
                 return False
             names = (
-                {str(entry.get("Name")) for entry in found if isinstance(entry, dict)}
-                if isinstance(found, list)
+                {str(entry.get("Name")) for entry in networks if isinstance(entry, dict)}
+                if isinstance(networks, list)
                 else set()
             )
             if {"ingress", "docker_gwbridge"} <= names:
                 return True
-            if self.clock.monotonic() > with_limit:
+            if self.clock.monotonic() > deadline:
                 return False
             await self.clock.sleep(0.3)
 
-    async def end(self) -> Outcome:
+    async def abort(self) -> Outcome:
         """Cancels an attempt that the engine continues: it is a plain engine again."""
         leave = SwarmLeave(options=OptionSet((("force", ("true",)),)))
-        outcome = await self.door.send(leave, self.guest.engine, self.guest.login)
+        outcome = await self.sender.send(leave, self.target.engine, self.target.login)
         if outcome.state is OutcomeState.DONE:
-            self._note(phase=JoinPhase.ENDED, sentence="The attempt was ended: it is a plain engine.", hint="", said="")
+            self._update(
+                phase=JoinPhase.ENDED, message="The attempt was ended: it is a plain engine.", hint="", said=""
+            )
         else:
-            self._note(sentence=outcome.sentence, hint=outcome.hint)
+            self._update(message=outcome.message, hint=outcome.hint)
         return outcome
 
 

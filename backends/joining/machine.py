@@ -12,7 +12,7 @@ from backends.api import Completed, ExecSession
 from backends.ssh.names import is_address
 
 #: Seconds that a machine may take to report its facts.
-_LIMIT = 15.0
+_TIMEOUT = 15.0
 #: Kernel modules that the swarm's networks need.
 MODULES = ("vxlan", "ip_vs", "br_netfilter")
 
@@ -49,7 +49,7 @@ class Facts:
     bash: str = ""
     ahead: float | None = None
     """Seconds by which its clock is ahead of this process's."""
-    unsure: float = 0.0
+    uncertainty: float = 0.0
     """Maximum error of that: half of the round trip."""
     missing: tuple[str, ...] = ()
     """Kernel modules that are neither loaded nor available."""
@@ -77,35 +77,35 @@ export PATH=$PATH:/sbin:/usr/sbin
 """
 
 
-async def ask_facts(machine: Machine, *, towards: str = "") -> Facts:
+async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
     """Reads a machine's facts; ``towards`` is the address whose route is wanted. Raises ``BackendError``."""
-    script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if _plain(towards) else "")
-    done = await machine.run(f"sh -c {shlex.quote(script)}", limit=_LIMIT)
+    script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if _is_shell_safe(towards) else "")
+    done = await machine.run(f"sh -c {shlex.quote(script)}", limit=_TIMEOUT)
     facts = read_facts(done.stdout.decode("utf-8", "replace"))
-    before, began = asyncio.get_running_loop().time(), time.time()
-    clock = await machine.run("date +%s.%N", limit=_LIMIT)
+    before, started_at = asyncio.get_running_loop().time(), time.time()
+    clock = await machine.run("date +%s.%N", limit=_TIMEOUT)
     took = asyncio.get_running_loop().time() - before
     try:
-        there = float(clock.stdout.decode("ascii", "replace").strip().rstrip("N"))
+        remote_time = float(clock.stdout.decode("ascii", "replace").strip().rstrip("N"))
     except ValueError:
         return facts
-    return replace(facts, ahead=there - (began + took / 2), unsure=took / 2)
+    return replace(facts, ahead=remote_time - (started_at + took / 2), uncertainty=took / 2)
 
 
 def read_facts(text: str) -> Facts:
     """Parses the script's output."""
     lines = [line.partition("=")[::2] for line in text.splitlines() if "=" in line]
-    told = dict(lines)
-    tcp = _ports(told.get("tcp"))
+    values = dict(lines)
+    tcp = _ports(values.get("tcp"))
     return Facts(
-        root=told.get("uid") == "0",
-        python=told.get("python", ""),
-        bash=told.get("bash", ""),
+        root=values.get("uid") == "0",
+        python=values.get("python", ""),
+        bash=values.get("bash", ""),
         missing=tuple(value for name, value in lines if name == "missing"),
-        uplink=told.get("uplink", ""),
+        uplink=values.get("uplink", ""),
         tcp=tcp,
         # Either list may be empty, but if one can be read, so can the other.
-        udp=_ports(told.get("udp")) or (frozenset() if tcp is not None else None),
+        udp=_ports(values.get("udp")) or (frozenset() if tcp is not None else None),
     )
 
 
@@ -117,6 +117,6 @@ def _ports(text: str | None) -> frozenset[int] | None:
         return None
 
 
-def _plain(text: str) -> bool:
+def _is_shell_safe(text: str) -> bool:
     """Tells whether it is an address that a shell takes literally."""
     return is_address(text) and "%" not in text

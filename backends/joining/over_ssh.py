@@ -9,38 +9,38 @@ from pathlib import Path
 from backends import folders
 from backends.api import Cluster, Completed, Engine, ExecSession, Transport
 from backends.errors import BackendError, Unreachable
+from backends.joining.connector import JoinTarget
 from backends.joining.machine import Machine
-from backends.joining.ways import Guest
-from backends.local_machine import Here
+from backends.local_machine import LocalMachine
 from backends.machines import Machines
 from backends.ssh import names
-from backends.ssh.blocks import Blocks
+from backends.ssh.blocks import HostBlocks
 from backends.ssh.resolve import Resolution
 from backends.ssh.shell import open_shell, run_on
-from backends.ssh.target import NodeMapping, Target, mapping_of
+from backends.ssh.target import NodeMapping, SshTarget, mapping_of
 from backends.transport.ssh import SshTransport
 
 
-class SshWays:
-    """Implements ``backends.joining.ways.Ways``."""
+class SshHostConnector:
+    """Implements ``backends.joining.connector.Ways``."""
 
     def __init__(
         self, cluster: Cluster, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool
     ) -> None:
         self._cluster, self._machines, self._engine_for, self._sudo = cluster, machines, engine_for, sudo
-        self._guests: list[SshGuest] = []
+        self._targets: list[SshJoinTarget] = []
 
-    def guest(self, text: str) -> Guest:
+    def target(self, text: str) -> JoinTarget:
         """Resolves a machine's address. Raises ``Unreachable``."""
         try:
-            names.hop(text)
+            names.parse_hop(text)
         except ValueError as error:
             raise Unreachable(
                 f"{text!r} is no machine.", hint="user@host, user@host:port, or a Host of ~/.ssh/config"
             ) from error
-        made = SshGuest(text, self._machines, self._engine_for, self._sudo)
-        self._guests.append(made)
-        return made
+        target = SshJoinTarget(text, self._machines, self._engine_for, self._sudo)
+        self._targets.append(target)
+        return target
 
     def machine(self, node_id: str) -> Machine | str:
         """Returns this node's own machine, or another one if its connection is up."""
@@ -48,7 +48,7 @@ class SshWays:
         node, own = snapshot.nodes.get(node_id), node_id == snapshot.node_id
         name = node.name if node is not None else "this machine"
         if own and nodes is not None and nodes.local:
-            return Here(name)
+            return LocalMachine(name)
         target = self._machines.first_login() if own else self._machines.target(node_id)
         reach = self._machines.reach(node_id)
         if target is None:
@@ -59,19 +59,19 @@ class SshWays:
 
     def remember(self, hostname: str, text: str) -> None:
         """Remembers the typed login as the way to the node, unless its mapping differs."""
-        resolver, hop = self._machines.resolver, names.hop(text)
+        resolver, hop = self._machines.resolver, names.parse_hop(text)
         if hostname and mapping_of(resolver.mappings, hostname)[1] is None:
-            made = NodeMapping(host=hop.host, user=hop.user, port=hop.port)
-            resolver.mappings = {**resolver.mappings, hostname: made}
+            mapping = NodeMapping(host=hop.host, user=hop.user, port=hop.port)
+            resolver.mappings = {**resolver.mappings, hostname: mapping}
 
     async def aclose(self) -> None:
         """Closes the connections to all guests."""
-        guests, self._guests = self._guests, []
-        await asyncio.gather(*(guest.close() for guest in guests), return_exceptions=True)
+        targets, self._targets = self._targets, []
+        await asyncio.gather(*(target.close() for target in targets), return_exceptions=True)
 
-    def known(self) -> tuple[str, ...]:
+    def known_hosts(self) -> tuple[str, ...]:
         """Returns the hosts of ``~/.ssh/config`` that are no patterns."""
-        return Blocks(Path(folders.home()), None).hosts()
+        return HostBlocks(Path(folders.home()), None).hosts()
 
 
 class SshMachine:
@@ -79,7 +79,7 @@ class SshMachine:
 
     python = ""
 
-    def __init__(self, name: str, machines: Machines, target: Target, *, sudo: bool) -> None:
+    def __init__(self, name: str, machines: Machines, target: SshTarget, *, sudo: bool) -> None:
         self.name, self.sudo = name, sudo
         self._machines, self._target = machines, target
 
@@ -90,14 +90,14 @@ class SshMachine:
         return await open_shell(self._machines.pool, self._target, command=command, term="")
 
 
-class SshGuest:
-    """Implements ``backends.joining.ways.Guest``."""
+class SshJoinTarget:
+    """Implements ``backends.joining.connector.Guest``."""
 
     def __init__(self, text: str, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool) -> None:
         self._text, self._machines = text, machines
-        self._target: Target | None = None
+        self._target: SshTarget | None = None
         self._transport = SshTransport(self._resolve, machines.pool, endpoint=f"ssh://{text}", sudo=sudo)
-        self._transport.told = lambda: machines.told()
+        self._transport.on_change = lambda: machines.on_change()
         self.engine = engine_for(self._transport)
 
     @property
@@ -111,15 +111,15 @@ class SshGuest:
                 self._machines.pool.allow(self._target)
             await self._transport.allow()
         await self.engine.connect()
-        found = await self.machine()
-        if found is None:
+        machine = await self.machine()
+        if machine is None:
             raise Unreachable(f"{self.login} is not connected.")
-        return found
+        return machine
 
     async def machine(self) -> SshMachine | None:
         """Returns its shell, once the login has worked."""
         link = self._transport.link
-        if link is None or not link.standing:
+        if link is None or not link.is_connected:
             return None
         return SshMachine(link.target.host, self._machines, link.target, sudo=self._transport.how.endswith("sudo"))
 
@@ -130,14 +130,14 @@ class SshGuest:
             await self._transport.close()
 
     async def _resolve(self) -> Resolution:
-        hop = names.hop(self._text)
-        found = await self._machines.resolver.host(self._text, "as typed")
-        way = self._machines.first_login()
-        self._target = found
-        targets = [found]
-        if way is not None and not found.jump and not found.proxy_command and found.host == hop.host:
+        hop = names.parse_hop(self._text)
+        target = await self._machines.resolver.host(self._text, "as typed")
+        jump_host = self._machines.first_login()
+        self._target = target
+        targets = [target]
+        if jump_host is not None and not target.jump and not target.proxy_command and target.host == hop.host:
             from backends.ssh.resolve import through
 
             # The swarm itself is reached over SSH: machines beside it may not be reachable from here.
-            targets.append(through(way, found))
+            targets.append(through(jump_host, target))
         return Resolution(tuple(targets))

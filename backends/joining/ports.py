@@ -17,14 +17,14 @@ from backends.joining.machine import Facts, Machine
 from backends.joining.probers import Prober, prober_on
 from backends.model import Node
 
-_Found = TypeVar("_Found")
+_Result = TypeVar("_Found")
 #: Usual port of a manager, and the port of the gossip between all nodes.
 MANAGER_PORT, GOSSIP_PORT = 2377, 7946
 #: Seconds that datagrams may take, and number of checks for them.
-_FLIGHT, _LOOK = 2.4, 0.3
+_DATAGRAM_TIMEOUT, _POLL_INTERVAL = 2.4, 0.3
 
 
-class Arrives(StrEnum):
+class Reachability(StrEnum):
     """Result of a test."""
 
     YES = "yes"
@@ -41,9 +41,9 @@ class Probe:
     port: int
     protocol: str
     """``tcp`` or ``udp``."""
-    inward: bool
+    inbound: bool
     """True from the node to the machine; else the other way."""
-    arrives: Arrives
+    result: Reachability
     note: str = ""
     """Reason of a failure, or of an unknown result."""
 
@@ -63,7 +63,7 @@ class PortEnd:
 
 
 @dataclass(frozen=True, slots=True)
-class Tried:
+class PortResults:
     """Results of all tests, and ports of the machine that another program uses."""
 
     probes: tuple[Probe, ...] = ()
@@ -75,15 +75,15 @@ def manager_port(node: Node | None) -> int:
     return node.manager.port if node is not None and node.manager is not None else MANAGER_PORT
 
 
-async def try_ports(candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port: int = 4789) -> Tried:
+async def check_ports(candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port: int = 4789) -> PortResults:
     """Tests the ports of a swarm between a machine and nodes, both ways. Takes up to ten seconds. Never raises
     ``BackendError``."""
     ends = [candidate, *nodes]
     probers = await asyncio.gather(*(_prober(end) for end in ends))
     try:
-        return await _tried(candidate, nodes, probers[0], probers[1:], data_port)
+        return await _run_checks(candidate, nodes, probers[0], probers[1:], data_port)
     except BackendError as error:
-        return Tried(tuple(_unknown(nodes, data_port, str(error).rstrip("."))))
+        return PortResults(tuple(_unknown(nodes, data_port, str(error).rstrip("."))))
     finally:
         await asyncio.gather(*(prober.close() for prober in probers), return_exceptions=True)
 
@@ -94,85 +94,89 @@ async def _prober(end: PortEnd) -> Prober:
     return await prober_on(end.machine, end.facts)
 
 
-async def _tried(
+async def _run_checks(
     candidate: PortEnd, nodes: Sequence[PortEnd], own: Prober, others: Sequence[Prober], data_port: int
-) -> Tried:
+) -> PortResults:
     nonce = f"dnet-{secrets.token_hex(6)}"
     tcp, udp = (MANAGER_PORT, GOSSIP_PORT), (GOSSIP_PORT, data_port)
     listening = await own.listen(nonce, tcp=tcp, udp=udp)
-    heard_at = [await _listened(other, nonce, udp) for other in others]
+    listening_at = [await _listen_udp(other, nonce, udp) for other in others]
     out = [(node.address, port) for node in nodes for port in _tcp_ports(node) if node.address]
     inward = [(candidate.address, port) for port in tcp]
-    connected, *answered = await asyncio.gather(
-        _or(own.connect(out), {}), *(_or(other.connect(inward), {}) for other in others)
+    connected, *inbound_results = await asyncio.gather(
+        _or_default(own.connect(out), {}), *(_or_default(other.connect(inward), {}) for other in others)
     )
-    away = [(node.address, port) for node in nodes for port in udp if node.address]
-    back = [(candidate.address, port) for port in udp]
+    udp_outbound = [(node.address, port) for node in nodes for port in udp if node.address]
+    udp_inbound = [(candidate.address, port) for port in udp]
     outward = f"{nonce}|out"
     marks = [f"{nonce}|{number}" for number in range(len(nodes))]
     arrived: frozenset[tuple[int, str]] = frozenset()
     arrived_at: list[frozenset[tuple[int, str]]] = [frozenset() for _ in nodes]
-    for look in range(int(_FLIGHT / _LOOK)):
-        if look % 4 == 0:
+    for attempt in range(int(_DATAGRAM_TIMEOUT / _POLL_INTERVAL)):
+        if attempt % 4 == 0:
             await asyncio.gather(
-                _or(own.send(away, outward), None),
-                *(_or(other.send(back, mark), None) for other, mark in zip(others, marks, strict=True)),
+                _or_default(own.send(udp_outbound, outward), None),
+                *(_or_default(other.send(udp_inbound, mark), None) for other, mark in zip(others, marks, strict=True)),
             )
-        await asyncio.sleep(_LOOK)
-        arrived, *arrived_at = await asyncio.gather(*(_or(end.heard(), frozenset()) for end in (own, *others)))
-        if len(arrived) >= len(udp) * len(nodes) and all(len(found) >= len(udp) for found in arrived_at):
+        await asyncio.sleep(_POLL_INTERVAL)
+        arrived, *arrived_at = await asyncio.gather(
+            *(_or_default(end.received(), frozenset()) for end in (own, *others))
+        )
+        if len(arrived) >= len(udp) * len(nodes) and all(len(datagrams) >= len(udp) for datagrams in arrived_at):
             break
     probes: list[Probe] = []
-    for node, other, mark, at, answers, found in zip(nodes, others, marks, heard_at, answered, arrived_at, strict=True):
+    for node, other, mark, node_listening, tcp_results, received in zip(
+        nodes, others, marks, listening_at, inbound_results, arrived_at, strict=True
+    ):
         for port in _tcp_ports(node):
             probes.append(_out_tcp(node, port, connected.get((node.address, port)), own))
         for port in tcp:
-            said = answers.get((candidate.address, port))
-            probes.append(_in_tcp(node, port, said, listening["tcp"].get(port, ""), other))
+            result = tcp_results.get((candidate.address, port))
+            probes.append(_in_tcp(node, port, result, listening["tcp"].get(port, ""), other))
         for port in udp:
-            probes.append(_udp(node, port, False, (port, outward) in found, at.get(port, ""), own))
-            came = (port, mark) in arrived
-            probes.append(_udp(node, port, True, came, listening["udp"].get(port, ""), other))
+            probes.append(_udp(node, port, False, (port, outward) in received, node_listening.get(port, ""), own))
+            was_received = (port, mark) in arrived
+            probes.append(_udp(node, port, True, was_received, listening["udp"].get(port, ""), other))
     busy = tuple(port for port in tcp if "in use" in listening["tcp"].get(port, ""))
-    return Tried(tuple(probes), busy)
+    return PortResults(tuple(probes), busy)
 
 
 def _tcp_ports(node: PortEnd) -> tuple[int, ...]:
     return (node.manager_port, GOSSIP_PORT) if node.manager_port else (GOSSIP_PORT,)
 
 
-def _out_tcp(node: PortEnd, port: int, said: str | None, own: Prober) -> Probe:
-    if said is None:
-        reason = own.sends or "its address is not known"
-        return Probe(node.name, port, "tcp", False, Arrives.UNKNOWN, reason)
-    if said in ("open", "ours"):
-        return Probe(node.name, port, "tcp", False, Arrives.YES)
-    words = {"refused": "refused", "silent": "no answer in 3 s"}.get(said, said)
-    return Probe(node.name, port, "tcp", False, Arrives.NO, words)
+def _out_tcp(node: PortEnd, port: int, result: str | None, own: Prober) -> Probe:
+    if result is None:
+        reason = own.problem or "its address is not known"
+        return Probe(node.name, port, "tcp", False, Reachability.UNKNOWN, reason)
+    if result in ("open", "ours"):
+        return Probe(node.name, port, "tcp", False, Reachability.YES)
+    note = {"refused": "refused", "silent": "no answer in 3 s"}.get(result, result)
+    return Probe(node.name, port, "tcp", False, Reachability.NO, note)
 
 
-def _in_tcp(node: PortEnd, port: int, said: str | None, listening: str, other: Prober) -> Probe:
-    if said is None:
-        return Probe(node.name, port, "tcp", True, Arrives.UNKNOWN, other.sends or "it was not tried")
-    if said in ("open", "ours"):
-        return Probe(node.name, port, "tcp", True, Arrives.YES)
-    if said == "refused" and listening != "ok":
-        return Probe(node.name, port, "tcp", True, Arrives.UNKNOWN, listening or "nobody listened there")
-    words = {"refused": "refused although the port is open there", "silent": "no answer in 3 s"}.get(said, said)
-    return Probe(node.name, port, "tcp", True, Arrives.NO, words)
+def _in_tcp(node: PortEnd, port: int, result: str | None, listening: str, other: Prober) -> Probe:
+    if result is None:
+        return Probe(node.name, port, "tcp", True, Reachability.UNKNOWN, other.problem or "it was not tried")
+    if result in ("open", "ours"):
+        return Probe(node.name, port, "tcp", True, Reachability.YES)
+    if result == "refused" and listening != "ok":
+        return Probe(node.name, port, "tcp", True, Reachability.UNKNOWN, listening or "nobody listened there")
+    note = {"refused": "refused although the port is open there", "silent": "no answer in 3 s"}.get(result, result)
+    return Probe(node.name, port, "tcp", True, Reachability.NO, note)
 
 
-def _udp(node: PortEnd, port: int, inward: bool, came: bool, listening: str, sender: Prober) -> Probe:
-    if came:
-        return Probe(node.name, port, "udp", inward, Arrives.YES)
-    if sender.sends:
-        return Probe(node.name, port, "udp", inward, Arrives.UNKNOWN, sender.sends)
+def _udp(node: PortEnd, port: int, inbound: bool, received: bool, listening: str, sender: Prober) -> Probe:
+    if received:
+        return Probe(node.name, port, "udp", inbound, Reachability.YES)
+    if sender.problem:
+        return Probe(node.name, port, "udp", inbound, Reachability.UNKNOWN, sender.problem)
     if listening != "ok":
-        return Probe(node.name, port, "udp", inward, Arrives.UNKNOWN, _deaf(listening))
-    return Probe(node.name, port, "udp", inward, Arrives.NO, "sent, nothing arrived")
+        return Probe(node.name, port, "udp", inbound, Reachability.UNKNOWN, _listen_problem(listening))
+    return Probe(node.name, port, "udp", inbound, Reachability.NO, "sent, nothing arrived")
 
 
-def _deaf(listening: str) -> str:
+def _listen_problem(listening: str) -> str:
     if "in use" in listening:
         return "the engine uses the port, and only root can listen beside it"
     return listening or "nobody listened there"
@@ -184,19 +188,19 @@ def _unknown(nodes: Iterable[PortEnd], data_port: int, reason: str) -> Iterable[
         back = [(port, "tcp", True) for port in (MANAGER_PORT, GOSSIP_PORT)]
         both = [(port, "udp", inward) for port in (GOSSIP_PORT, data_port) for inward in (False, True)]
         for port, protocol, inward in (*out, *back, *both):
-            yield Probe(node.name, port, protocol, inward, Arrives.UNKNOWN, reason)
+            yield Probe(node.name, port, protocol, inward, Reachability.UNKNOWN, reason)
 
 
-async def _listened(prober: Prober, nonce: str, udp: Sequence[int]) -> dict[int, str]:
+async def _listen_udp(prober: Prober, nonce: str, udp: Sequence[int]) -> dict[int, str]:
     try:
         return (await prober.listen(nonce, udp=udp))["udp"]
     except BackendError as error:
         return dict.fromkeys(udp, str(error).rstrip("."))
 
 
-async def _or(work: Awaitable[_Found], otherwise: _Found) -> _Found:
+async def _or_default(work: Awaitable[_Result], default: _Result) -> _Result:
     """What one end answers; ``otherwise`` where it does not."""
     try:
         return await work
     except BackendError:
-        return otherwise
+        return default

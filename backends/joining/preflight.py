@@ -8,70 +8,77 @@ from dataclasses import replace
 
 from backends.api import Cluster
 from backends.errors import BackendError
-from backends.joining.checks import Looked
-from backends.joining.machine import Facts, Machine, ask_facts
-from backends.joining.ports import PortEnd, manager_port, try_ports
-from backends.joining.ways import Guest, Ways
+from backends.joining.checks import PreflightResults
+from backends.joining.connector import HostConnector, JoinTarget
+from backends.joining.machine import Facts, Machine, fetch_facts
+from backends.joining.ports import PortEnd, check_ports, manager_port
 from backends.model import Node, Snapshot
 from backends.ssh.names import reachable_address
 
 #: Maximum of nodes whose ports are tested, managers first: all of a large swarm would take minutes.
-MOST = 12
+MAX_NODES = 12
 
 
-async def look(
-    guest: Guest, cluster: Cluster, ways: Ways, told: Callable[[Looked], None], *, again: bool = False
-) -> Looked:
+async def run_preflight(
+    target: JoinTarget,
+    cluster: Cluster,
+    connector: HostConnector,
+    on_update: Callable[[PreflightResults], None],
+    *,
+    again: bool = False,
+) -> PreflightResults:
     """Collects all answers, and reports them as they come. Never raises ``BackendError``. ``again`` is set at the
     user's request: refused logins are then tried once more."""
-    looked = Looked(login=guest.login)
+    results = PreflightResults(login=target.login)
 
-    def note(**values: object) -> None:
-        nonlocal looked
-        looked = replace(looked, login=guest.login, **values)  # type: ignore[arg-type]
-        told(looked)
+    def update(**values: object) -> None:
+        nonlocal results
+        results = replace(results, login=target.login, **values)  # type: ignore[arg-type]
+        on_update(results)
 
     machine: Machine | None
     try:
-        machine = await guest.open(again=again)
+        machine = await target.open(again=again)
     except BackendError as error:
-        machine = await guest.machine()
-        note(**({"problem": error} if machine is None else {"engine_problem": error}))
+        machine = await target.machine()
+        update(**({"problem": error} if machine is None else {"engine_problem": error}))
         if machine is None:
-            return looked
+            return results
     loop = asyncio.get_running_loop()
     try:
-        began = loop.time()
+        started = loop.time()
         await machine.run("true", limit=15.0)
-        note(rtt=loop.time() - began)
-        if looked.engine_problem is None:
-            note(engine=await guest.engine.info())
+        update(rtt=loop.time() - started)
+        if results.engine_problem is None:
+            update(engine=await target.engine.info())
     except BackendError as error:
-        note(**({"problem": error} if looked.rtt is None else {"engine_problem": error}))
-        if looked.rtt is None:
-            return looked
+        update(**({"problem": error} if results.rtt is None else {"engine_problem": error}))
+        if results.rtt is None:
+            return results
     snapshot = cluster.snapshot
     towards = manager_host(snapshot)
-    facts, here = await asyncio.gather(_facts(machine, towards), _facts_of(ways.machine(snapshot.node_id)))
+    facts, manager_facts = await asyncio.gather(
+        _facts(machine, towards), _facts_of(connector.machine(snapshot.node_id))
+    )
     ahead = None
-    if facts is not None and facts.ahead is not None and here is not None and here.ahead is not None:
-        ahead = facts.ahead - here.ahead
-    note(facts=facts or Facts(), ahead=ahead)
-    if looked.engine is None:
-        return looked
-    address = (facts.uplink if facts is not None else "") or reachable_address(_host(guest.login))
-    candidate = PortEnd(guest.login, address, machine, facts)
-    ends = await asyncio.gather(*(_end(node, ways, here, snapshot) for node in nodes_to_try(snapshot)))
+    if facts is not None and facts.ahead is not None and manager_facts is not None and manager_facts.ahead is not None:
+        ahead = facts.ahead - manager_facts.ahead
+    update(facts=facts or Facts(), ahead=ahead)
+    if results.engine is None:
+        return results
+    address = (facts.uplink if facts is not None else "") or reachable_address(_host(target.login))
+    candidate = PortEnd(target.login, address, machine, facts)
+    ends = await asyncio.gather(*(_end(node, connector, manager_facts, snapshot) for node in nodes_to_try(snapshot)))
     data_port = snapshot.swarm.data_path_port if snapshot.swarm is not None else 4789
-    note(tried=await try_ports(candidate, ends, data_port=data_port))
-    return looked
+    update(tried=await check_ports(candidate, ends, data_port=data_port))
+    return results
 
 
 def nodes_to_try(snapshot: Snapshot) -> tuple[Node, ...]:
     """Returns nodes that are up, this one first, then managers."""
     up = [node for node in snapshot.nodes.values() if node.state == "ready"]
     up.sort(key=lambda node: (node.id != snapshot.node_id, node.role != "manager", node.name))
-    return tuple(up[:MOST])
+    return tuple(up[:MAX_NODES])
 
 
 def address_of(node: Node) -> str:
@@ -83,8 +90,8 @@ def address_of(node: Node) -> str:
 def manager_host(snapshot: Snapshot) -> str:
     """Returns the address of this manager for other machines; empty where it is unknown."""
     node = snapshot.nodes.get(snapshot.node_id)
-    found = address_of(node) if node is not None else ""
-    return found or (reachable_address(snapshot.engine.swarm.node_addr) if snapshot.engine is not None else "")
+    address = address_of(node) if node is not None else ""
+    return address or (reachable_address(snapshot.engine.swarm.node_addr) if snapshot.engine is not None else "")
 
 
 def join_address(snapshot: Snapshot) -> str:
@@ -95,18 +102,18 @@ def join_address(snapshot: Snapshot) -> str:
     return f"{shown}:{manager_port(node)}" if host else ""
 
 
-async def _end(node: Node, ways: Ways, here: Facts | None, snapshot: Snapshot) -> PortEnd:
-    machine = ways.machine(node.id)
+async def _end(node: Node, connector: HostConnector, manager_facts: Facts | None, snapshot: Snapshot) -> PortEnd:
+    machine = connector.machine(node.id)
     manager = manager_port(node) if node.manager is not None else 0
     if isinstance(machine, str):
         return PortEnd(node.name, address_of(node), None, manager_port=manager, reason=machine)
-    facts = here if node.id == snapshot.node_id else await _facts(machine, "")
+    facts = manager_facts if node.id == snapshot.node_id else await _facts(machine, "")
     return PortEnd(node.name, address_of(node), machine, facts, manager)
 
 
 async def _facts(machine: Machine, towards: str) -> Facts | None:
     try:
-        return await ask_facts(machine, towards=towards)
+        return await fetch_facts(machine, towards=towards)
     except BackendError:
         return None
 

@@ -14,19 +14,19 @@ from backends.errors import BackendError
 from backends.inside.client import NodeProgram
 from backends.joining.machine import Facts, Machine
 
-_Said = dict[str, dict[int, str]]
+_ListenResults = dict[str, dict[int, str]]
 
 
 class Prober:
     """Tester on one end. This base class cannot test anything, for a reason."""
 
     def __init__(self, reason: str) -> None:
-        self.sends = reason
+        self.problem = reason
         """Reason why it cannot connect and send; empty where it can."""
 
-    async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _Said:
+    async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
         """Returns ``ok`` by protocol (``tcp``, ``udp``) and port, or the reason why it cannot listen there."""
-        return {"tcp": dict.fromkeys(tcp, self.sends), "udp": dict.fromkeys(udp, self.sends)}
+        return {"tcp": dict.fromkeys(tcp, self.problem), "udp": dict.fromkeys(udp, self.problem)}
 
     async def connect(self, to: Sequence[tuple[str, int]]) -> dict[tuple[str, int], str]:
         """Connects to each; returns ``ours``, ``open``, ``refused``, ``silent`` or the error, and leaves out impossible
@@ -36,7 +36,7 @@ class Prober:
     async def send(self, to: Sequence[tuple[str, int]], text: str) -> None:
         """Sends a datagram to each."""
 
-    async def heard(self) -> frozenset[tuple[int, str]]:
+    async def received(self) -> frozenset[tuple[int, str]]:
         """Returns (port, text) of the datagrams received so far."""
         return frozenset()
 
@@ -53,15 +53,15 @@ class Bash(Prober):
     def __init__(self, machine: Machine, bash: str) -> None:
         super().__init__("no python3 there to listen with")
         self._machine, self._bash = machine, bash
-        self._why = self.sends
-        self.sends = ""
+        self._why = self.problem
+        self.problem = ""
 
-    async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _Said:
+    async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
         return {"tcp": dict.fromkeys(tcp, self._why), "udp": dict.fromkeys(udp, self._why)}
 
     async def connect(self, to: Sequence[tuple[str, int]]) -> dict[tuple[str, int], str]:
-        said = await asyncio.gather(*(self._connect(host, port) for host, port in to))
-        return dict(zip(to, said, strict=True))
+        results = await asyncio.gather(*(self._connect(host, port) for host, port in to))
+        return dict(zip(to, results, strict=True))
 
     async def _connect(self, host: str, port: int) -> str:
         script = f"exec 3<>/dev/tcp/{host}/{port}"
@@ -71,8 +71,8 @@ class Bash(Prober):
             return "open"
         if done.status == 124:
             return "silent"
-        words = done.stderr.decode("utf-8", "replace").strip()
-        return "refused" if "refused" in words else words.rpartition(": ")[2] or f"exit {done.status}"
+        stderr = done.stderr.decode("utf-8", "replace").strip()
+        return "refused" if "refused" in stderr else stderr.rpartition(": ")[2] or f"exit {done.status}"
 
     async def send(self, to: Sequence[tuple[str, int]], text: str) -> None:
         lines = [f"printf %s {shlex.quote(text)} >/dev/udp/{host}/{port}" for host, port in to for _ in range(3)]
@@ -94,7 +94,7 @@ async def prober_on(machine: Machine, facts: Facts | None) -> Prober:
 
 
 #: Limit in seconds for one connection, and for freeing its ports.
-_CONNECT, _END = 3.0, 2.0
+_CONNECT_TIMEOUT, _STOP_TIMEOUT = 3.0, 2.0
 
 
 class AgentClient(Prober):
@@ -104,36 +104,38 @@ class AgentClient(Prober):
         super().__init__("")
         self._program = NodeProgram(session, name)
 
-    async def ask(self, do: str, **values: object) -> dict[str, Any]:
+    async def request(self, do: str, **values: object) -> dict[str, Any]:
         """Returns the answer to one request. Raises ``TimedOut`` or ``Disconnected``."""
-        return await self._program.ask(dict[str, Any], do, at="", limit=_CONNECT, **values)
+        return await self._program.request(dict[str, Any], do, at="", limit=_CONNECT_TIMEOUT, **values)
 
-    async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _Said:
-        found = await self.ask("listen", nonce=nonce, tcp=list(tcp), udp=list(udp))
-        return {kind: {int(port): str(said) for port, said in found.get(kind, {}).items()} for kind in ("tcp", "udp")}
+    async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
+        response = await self.request("listen", nonce=nonce, tcp=list(tcp), udp=list(udp))
+        return {
+            kind: {int(port): str(result) for port, result in response.get(kind, {}).items()} for kind in ("tcp", "udp")
+        }
 
     async def connect(self, to: Sequence[tuple[str, int]]) -> dict[tuple[str, int], str]:
-        found = await self.ask("connect", to=[list(pair) for pair in to])
-        return {(str(host), int(port)): str(said) for host, port, said in found.get("results", ())}
+        response = await self.request("connect", to=[list(pair) for pair in to])
+        return {(str(host), int(port)): str(result) for host, port, result in response.get("results", ())}
 
     async def send(self, to: Sequence[tuple[str, int]], text: str) -> None:
-        await self.ask("send", to=[list(pair) for pair in to], text=text)
+        await self.request("send", to=[list(pair) for pair in to], text=text)
 
-    async def heard(self) -> frozenset[tuple[int, str]]:
-        found = await self.ask("told")
-        return frozenset((int(port), str(text)) for port, text in found.get("heard", ()))
+    async def received(self) -> frozenset[tuple[int, str]]:
+        response = await self.request("told")
+        return frozenset((int(port), str(text)) for port, text in response.get("heard", ()))
 
     async def close(self) -> None:
         """Ends the agent; its ports are free again."""
         with contextlib.suppress(BackendError, TimeoutError):
-            async with asyncio.timeout(_END):
-                await self.ask("stop")
+            async with asyncio.timeout(_STOP_TIMEOUT):
+                await self.request("stop")
         await self._program.close()
 
 
 async def start_agent(machine: Machine, python: str, *, root: bool) -> AgentClient:
     """Starts the agent with a Python 3 of the machine. Raises ``BackendError``."""
     source = files("backends.joining").joinpath("agent.py").read_text(encoding="utf-8")
-    before = "" if root or not machine.sudo else "sudo -n "
-    command = f"cd /; exec {before}{shlex.quote(python)} -ISuc {shlex.quote(source)}"
+    prefix = "" if root or not machine.sudo else "sudo -n "
+    command = f"cd /; exec {prefix}{shlex.quote(python)} -ISuc {shlex.quote(source)}"
     return AgentClient(await machine.start(command), machine.name)

@@ -10,11 +10,11 @@ import msgspec
 #: Digits of a container's ID that name it in ``NodeLoad``.
 ID_LENGTH = 12
 #: Share of a limit from which something nears it.
-NEAR = 0.9
+NEAR_LIMIT = 0.9
 
 
 #: Share of the time that a container waits for its CPU limit from which that needs attention.
-MUCH = 0.25
+HEAVY_THROTTLING = 0.25
 
 
 class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -52,24 +52,24 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
         return self.read + self.written
 
     @property
-    def moves(self) -> bool:
+    def is_active(self) -> bool:
         """True if it did something: any rate here that is not 0 is worked out anew when the container rests."""
         return self.cpu > 0 or self.throttled > 0 or self.network > 0 or self.disk > 0
 
     @property
-    def cpu_short(self) -> bool:
+    def cpu_pressure(self) -> bool:
         """True if it is throttled, or nears its CPU limit."""
-        return self.throttled >= 0.1 or (self.cpu_limit > 0 and self.cpu >= NEAR * self.cpu_limit)
+        return self.throttled >= 0.1 or (self.cpu_limit > 0 and self.cpu >= NEAR_LIMIT * self.cpu_limit)
 
     @property
-    def memory_short(self) -> bool:
+    def memory_pressure(self) -> bool:
         """True if it nears its memory limit."""
-        return self.memory_limit > 0 and self.memory >= NEAR * self.memory_limit
+        return self.memory_limit > 0 and self.memory >= NEAR_LIMIT * self.memory_limit
 
     @property
-    def needs_more(self) -> bool:
+    def limits_too_low(self) -> bool:
         """True if its limits are too low for what it does."""
-        return self.memory_short or self.throttled >= MUCH or self.killed > 0
+        return self.memory_pressure or self.throttled >= HEAVY_THROTTLING or self.killed > 0
 
 
 pack, unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(Load).decode
@@ -126,6 +126,6 @@ class NodeLoad(msgspec.Struct, frozen=True, kw_only=True):
     """Why there are none, as a part of a sentence."""
 
     @property
-    def disk_short(self) -> bool:
+    def disk_pressure(self) -> bool:
         """True if less than a tenth of the disk is free."""
-        return self.disk > 0 and self.disk_free < (1 - NEAR) * self.disk
+        return self.disk > 0 and self.disk_free < (1 - NEAR_LIMIT) * self.disk

@@ -61,7 +61,7 @@ class Trouble(Value, frozen=True, kw_only=True):
 
     name: str
     """Node, or both ends of a way."""
-    sentence: str
+    message: str
     severe: bool = True
     since: float = 0.0
 

@@ -16,7 +16,7 @@ class ClockOffset(Value, frozen=True, kw_only=True):
     """Time of the measurement, by our clock."""
 
     @property
-    def counted(self) -> float:
+    def significant(self) -> float:
         """Offset, or 0 if it may be a measuring error."""
         return self.ahead if abs(self.ahead) > self.error else 0.0
 

@@ -63,7 +63,7 @@ class Task(Value, frozen=True, kw_only=True):
         return self.state in ENDED
 
     @property
-    def holds_room(self) -> bool:
+    def holds_resources(self) -> bool:
         """True if it holds resources and ports of its node: until it has ended, whatever its desired state."""
         return self.state in HOLDING
 

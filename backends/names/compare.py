@@ -6,44 +6,44 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
 
-from backends.faults.fault import Cause, Fault, Where
-from backends.faults.view import View
-from backends.inside import answers
-from backends.names.known import Known, Place
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.view import NetworkState
+from backends.inside import responses
+from backends.names.expected import ExpectedAddresses, NameEntry
 from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace import network
-from backends.trace.ends import End, Spot, end_of
+from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
 from backends.trace.evidence import Evidence
-from backends.trace.names import judge_answer
+from backends.trace.names import check_answer
 from backends.trace.pair import Pair
 
 #: Bytes of an answer beyond which the resolver may leave addresses out.
-_FULL = 450
-_VIRTUAL = frozenset({Cause.VIP_FORWARDING, Cause.VIP_WITHOUT_TASKS, Cause.STALE_ENDPOINT})
+_TRUNCATION_SIZE = 450
+_VIRTUAL = frozenset({FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT})
 
 
-class State(IntEnum):
+class NameState(IntEnum):
     """What a comparison says, the worst first."""
 
     WRONG = 0
-    LOOK = 1
+    WARNING = 1
     CHANGING = 2
     UNKNOWN = 3
-    FINE = 4
+    OK = 4
     IDLE = 5
     """Nothing of it runs, and nobody here uses it."""
 
 
 @dataclass(frozen=True, slots=True)
-class Compared:
+class NameComparison:
     """One service, container or host with the answers to all names for it."""
 
-    known: Known
-    state: State
+    entry: NameEntry
+    state: NameState
     answers: tuple[answers.Named, ...] = ()
-    fault: Fault | None = None
-    place: Place | None = None
+    fault: NetworkFault | None = None
+    addresses: ExpectedAddresses | None = None
     """Network on which the answer lies."""
 
 
@@ -51,118 +51,130 @@ class Compared:
 class Comparer:
     """Compares the answers that one container got. ``rules`` are the faults that show without any question."""
 
-    view: View
-    end: End
-    spot: Spot
-    rules: tuple[Fault, ...]
+    view: NetworkState
+    end: TraceEnd
+    endpoint: TraceEndpoint
+    rules: tuple[NetworkFault, ...]
 
-    def compare(self, all: Sequence[Known], named: Mapping[str, answers.Named]) -> tuple[Compared, ...]:
+    def compare(
+        self, entries: Sequence[NameEntry], named: Mapping[str, responses.LookupResult]
+    ) -> tuple[NameComparison, ...]:
         """Returns all of them, the worst first, then those that the container names."""
-        owners: dict[str, list[Known]] = {}
-        for one in all:
-            for name in one.questions:
-                owners.setdefault(name.lower(), []).append(one)
-        found = [self._one(one, named, owners) for one in all]
-        return tuple(sorted(found, key=lambda one: (one.state > State.LOOK, one.known.host is None)))
+        owners: dict[str, list[NameEntry]] = {}
+        for entry in entries:
+            for name in entry.query_names:
+                owners.setdefault(name.lower(), []).append(entry)
+        rows = [self._compare_entry(one, named, owners) for one in entries]
+        return tuple(sorted(rows, key=lambda one: (one.state > NameState.WARNING, one.entry.host is None)))
 
-    def _one(self, one: Known, named: Mapping[str, answers.Named], owners: Mapping[str, list[Known]]) -> Compared:
-        told = tuple(named[name] for name in one.questions if name in named)
-        addresses = {address for answer in told for address in answer.addresses}
-        lies = (place for place in one.places if addresses & {place.virtual, *place.tasks, *place.changing})
-        place = next(lies, one.places[0] if one.places else None)
-        if not told:
-            return Compared(one, State.UNKNOWN, place=place)
-        state, fault = min((self._judge(one, answer, owners) for answer in told), key=lambda found: found[0])
-        if fault is None and place is not None and (fault := self._virtual(one, place)) is not None:
-            state = State.WRONG
-        return Compared(one, state, told, fault, place)
+    def _compare_entry(
+        self, entry: NameEntry, named: Mapping[str, responses.LookupResult], owners: Mapping[str, list[NameEntry]]
+    ) -> NameComparison:
+        results = tuple(named[name] for name in entry.query_names if name in named)
+        addresses = {address for answer in results for address in answer.addresses}
+        matching = (place for place in entry.networks if addresses & {place.virtual_ip, *place.tasks, *place.changing})
+        expected = next(matching, entry.networks[0] if entry.networks else None)
+        if not results:
+            return NameComparison(entry, NameState.UNKNOWN, addresses=expected)
+        state, fault = min(
+            (self._check_answer(entry, answer, owners) for answer in results), key=lambda verdict: verdict[0]
+        )
+        if fault is None and expected is not None and (fault := self._balancer_fault(entry, expected)) is not None:
+            state = NameState.WRONG
+        return NameComparison(entry, state, results, fault, expected)
 
-    def _virtual(self, one: Known, place: Place) -> Fault | None:
+    def _balancer_fault(self, entry: NameEntry, addresses: ExpectedAddresses) -> NetworkFault | None:
         """Returns what is wrong with the load balancer that the name leads to from here."""
-        node = self.view.name(self.spot.node_id)
+        node = self.view.name(self.endpoint.node_id)
         for fault in self.rules:
-            here = fault.where.node == node and fault.where.target in ("", one.name)
-            if place.virtual and here and fault.cause in _VIRTUAL and place.network.id in fault.networks:
+            applies = fault.where.node == node and fault.where.target in ("", entry.name)
+            if addresses.virtual_ip and applies and fault.cause in _VIRTUAL and addresses.network.id in fault.networks:
                 return fault
         return None
 
-    def _judge(
-        self, one: Known, answer: answers.Named, owners: Mapping[str, list[Known]]
-    ) -> tuple[State, Fault | None]:
+    def _check_answer(
+        self, entry: NameEntry, answer: responses.LookupResult, owners: Mapping[str, list[NameEntry]]
+    ) -> tuple[NameState, NetworkFault | None]:
         if answer.warning and not answer.addresses:
-            return State.UNKNOWN, None
-        if one.key is None:
-            return self._outside(one, answer)
-        got, settled = set(answer.addresses), any(place.tasks for place in one.places)
+            return NameState.UNKNOWN, None
+        if entry.key is None:
+            return self._outside(entry, answer)
+        got, settled = set(answer.addresses), any(place.tasks for place in entry.networks)
         if not got:
-            if one.places and not settled and answer.result == "no such name":
-                return self._idle(one)
-            return State.WRONG, self._blame(one, answer)
+            if entry.networks and not settled and answer.result == "no such name":
+                return self._idle(entry)
+            return NameState.WRONG, self._diagnose(entry, answer)
         direct = answer.name.lower().startswith("tasks.")
-        meant = {place.virtual for place in one.places if place.virtual and not direct}
-        listed = [place for place in one.places if direct or not place.virtual]
-        meant |= {address for place in listed for address in (*place.tasks, *place.changing)}
-        if strange := got - meant:
-            others = [other for other in owners[answer.name.lower()] if other is not one]
-            theirs = {a for other in others for place in other.places for a in (place.virtual, *place.tasks)}
-            if strange <= theirs:
-                used = one.host is not None and one.host.name == answer.name
-                return (State.LOOK, self._shared(one, answer, others)) if used else (State.FINE, None)
-            return State.WRONG, self._blame(one, answer)
-        for place in listed:
-            lacking = [place.tasks[address] for address in place.tasks.keys() - got]
-            if got & {*place.tasks, *place.changing} and lacking and len(got) * (len(answer.name) + 16) < _FULL:
-                return State.WRONG, self._lacks(answer, lacking)
-            if place.changing.keys() - got:
-                return State.CHANGING, None
-        return State.FINE, None
+        expected = {place.virtual_ip for place in entry.networks if place.virtual_ip and not direct}
+        listed = [place for place in entry.networks if direct or not place.virtual_ip]
+        expected |= {address for place in listed for address in (*place.tasks, *place.changing)}
+        if unexpected := got - expected:
+            others = [other for other in owners[answer.name.lower()] if other is not entry]
+            theirs = {a for other in others for place in other.networks for a in (place.virtual_ip, *place.tasks)}
+            if unexpected <= theirs:
+                used = entry.host is not None and entry.host.name == answer.name
+                return (NameState.WARNING, self._shared(entry, answer, others)) if used else (NameState.OK, None)
+            return NameState.WRONG, self._diagnose(entry, answer)
+        for addresses in listed:
+            lacking = [addresses.tasks[address] for address in addresses.tasks.keys() - got]
+            if (
+                got & {*addresses.tasks, *addresses.changing}
+                and lacking
+                and len(got) * (len(answer.name) + 16) < _TRUNCATION_SIZE
+            ):
+                return NameState.WRONG, self._missing_tasks_fault(answer, lacking)
+            if addresses.changing.keys() - got:
+                return NameState.CHANGING, None
+        return NameState.OK, None
 
-    def _outside(self, one: Known, answer: answers.Named) -> tuple[State, Fault | None]:
+    def _outside(self, entry: NameEntry, answer: responses.LookupResult) -> tuple[NameState, NetworkFault | None]:
         if answer.addresses:
-            return State.FINE, None
-        sentence = f"{one.name} is not known, neither to docker nor to a name server outside."
-        where = one.host.variable if one.host is not None else ""
-        fault = Fault(Cause.NAME_NOT_FOUND, sentence, self._where(one), evidence=(f"named in {where}", answer.result))
-        return (State.LOOK if "." in one.name else State.WRONG), fault
+            return NameState.OK, None
+        message = f"{entry.name} is not known, neither to docker nor to a name server outside."
+        where = entry.host.variable if entry.host is not None else ""
+        fault = NetworkFault(
+            FaultCause.NAME_NOT_FOUND, message, self._where(entry), evidence=(f"named in {where}", answer.result)
+        )
+        return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
-    def _idle(self, one: Known) -> tuple[State, Fault | None]:
+    def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
         """A name is known only while something of it runs."""
-        if any(place.changing for place in one.places):
-            return State.CHANGING, None
-        if one.host is None:
-            return State.IDLE, None
-        sentence = f"Nothing of {one.name} runs, and a name is known only then."
-        mend = command_line("docker service ps --no-trunc", one.name)
-        return State.WRONG, Fault(Cause.NO_RUNNING_TASK, sentence, self._where(one), mend)
+        if any(place.changing for place in entry.networks):
+            return NameState.CHANGING, None
+        if entry.host is None:
+            return NameState.IDLE, None
+        message = f"Nothing of {entry.name} runs, and a name is known only then."
+        fix = command_line("docker service ps --no-trunc", entry.name)
+        return NameState.WRONG, NetworkFault(FaultCause.NO_RUNNING_TASK, message, self._where(entry), fix)
 
-    def _shared(self, one: Known, answer: answers.Named, others: Sequence[Known]) -> Fault:
-        names = listing(sorted({one.name, *(other.name for other in others)}))
-        sentence = f"{answer.name} means {names}: each gets a part of the calls."
+    def _shared(self, entry: NameEntry, answer: responses.LookupResult, others: Sequence[NameEntry]) -> NetworkFault:
+        names = listing(sorted({entry.name, *(other.name for other in others)}))
+        message = f"{answer.name} means {names}: each gets a part of the calls."
         hint = "give one of them another alias, unless that is what you want"
-        return Fault(Cause.AMBIGUOUS_NAME, sentence, self._where(one), evidence=(hint,))
+        return NetworkFault(FaultCause.AMBIGUOUS_NAME, message, self._where(entry), evidence=(hint,))
 
-    def _lacks(self, answer: answers.Named, lacking: Sequence[str]) -> Fault:
-        node = self.view.name(self.spot.node_id)
-        sentence = f"{answer.name} lacks {listing(sorted(lacking))}: word of it has not come to {node}."
-        where = Where(node, self.spot.name, answer.name)
-        for known in self.rules:
-            if known.cause is Cause.GOSSIP_BLOCKED:
-                return replace(known, sentence=sentence, where=where, evidence=(known.sentence, *known.evidence))
+    def _missing_tasks_fault(self, answer: responses.LookupResult, lacking: Sequence[str]) -> NetworkFault:
+        node = self.view.name(self.endpoint.node_id)
+        message = f"{answer.name} lacks {listing(sorted(lacking))}: word of it has not come to {node}."
+        where = FaultLocation(node, self.endpoint.name, answer.name)
+        for fault in self.rules:
+            if fault.cause is FaultCause.GOSSIP_BLOCKED:
+                return replace(fault, message=message, where=where, evidence=(fault.message, *fault.evidence))
         evidence = ("nodes tell each other of names over port 7946, TCP and UDP",)
-        return Fault(Cause.GOSSIP_BLOCKED, sentence, where, evidence=evidence)
+        return NetworkFault(FaultCause.GOSSIP_BLOCKED, message, where, evidence=evidence)
 
-    def _blame(self, one: Known, answer: answers.Named) -> Fault:
+    def _diagnose(self, entry: NameEntry, answer: responses.LookupResult) -> NetworkFault:
         """Returns the cause as a trace names it."""
-        assert one.key is not None
-        target = end_of(self.view.snapshot, one.key)
-        seen = Evidence(self.view, self.end, target, named={(self.spot.name, answer.name): answer})
-        near = [spot for spot in target.spots if spot.addresses.keys() & self.spot.addresses.keys()]
+        assert entry.key is not None
+        target = end_of(self.view.snapshot, entry.key)
+        evidence = Evidence(self.view, self.end, target, lookups={(self.endpoint.name, answer.name): answer})
+        near = [endpoint for endpoint in target.endpoints if endpoint.addresses.keys() & self.endpoint.addresses.keys()]
         # A container in its node's network calls as the node does.
-        spot = self.spot if self.spot.addresses else replace(self.spot, id="")
-        pair = Pair(seen, spot, next(iter(near or target.spots), None), 0, self.rules)
-        fault = (judge_answer(pair, answer.name) if one.places or answer.addresses else network.judge(pair))[1]
-        sentence = f"{answer.name} leads to {listing(answer.addresses) or 'nothing'}: {answer.result}."
-        return fault or Fault(Cause.NAME_NOT_FOUND, sentence, self._where(one))
+        source = self.endpoint if self.endpoint.addresses else replace(self.endpoint, id="")
+        pair = Pair(evidence, source, next(iter(near or target.endpoints), None), 0, self.rules)
+        fault = (check_answer(pair, answer.name) if entry.networks or answer.addresses else network.check(pair))[1]
+        message = f"{answer.name} leads to {listing(answer.addresses) or 'nothing'}: {answer.result}."
+        return fault or NetworkFault(FaultCause.NAME_NOT_FOUND, message, self._where(entry))
 
-    def _where(self, one: Known) -> Where:
-        return Where(self.view.name(self.spot.node_id), self.spot.name, one.name)
+    def _where(self, entry: NameEntry) -> FaultLocation:
+        return FaultLocation(self.view.name(self.endpoint.node_id), self.endpoint.name, entry.name)

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from backends.model import Event, Service, Snapshot
 
 #: Seconds for which a change is shown after it.
-LATELY = 3600.0
+RECENT_WINDOW = 3600.0
 #: Seconds for which a rollback is shown: its end does not settle the matter.
-LATELY_BACK = 86400.0
+ROLLBACK_WINDOW = 86400.0
 #: States of an update that continues, or waits for the user.
 _OPEN = frozenset({"updating", "rollback_started", "paused", "rollback_paused"})
 
@@ -19,10 +19,10 @@ def is_recent(service: Service, now: float) -> bool:
     update = service.update
     if update is not None and update.state in _OPEN:
         return True
-    kept = LATELY_BACK if update is not None and update.state == "rollback_completed" else LATELY
+    window = ROLLBACK_WINDOW if update is not None and update.state == "rollback_completed" else RECENT_WINDOW
     ended = update.completed if update is not None else None
     last = max(ended or 0.0, (update.started if update is not None else None) or 0.0, service.updated or 0.0)
-    return now - last < kept
+    return now - last < window
 
 
 def recent(snapshot: Snapshot, now: float) -> tuple[Service, ...]:
@@ -30,7 +30,7 @@ def recent(snapshot: Snapshot, now: float) -> tuple[Service, ...]:
     return tuple(service for service in snapshot.services.values() if is_recent(service, now))
 
 
-def turned_back(events: Iterable[Event], service_id: str) -> float | None:
+def rollback_start(events: Iterable[Event], service_id: str) -> float | None:
     """Returns the start of a service's newest rollback, from the known events; ``None`` without one."""
     times = [
         event.time

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from backends.change.service.convergence import Convergence, Progress, Watch, judge
+from backends.change.service.convergence import Convergence, ConvergenceState, Watch, evaluate_convergence
 from backends.model import RolloutConfig, Service, Snapshot, Task
 from backends.rollouts.sides import Sides, sides
-from backends.state.judged import listed_tasks
+from backends.state.evaluation import listed_tasks
 from backends.state.service_health import SlotHealth, service_health, slots_of
 
 
@@ -27,12 +27,12 @@ class Phase(StrEnum):
     DONE = "done"
 
     @property
-    def moves(self) -> bool:
+    def in_progress(self) -> bool:
         """True while the swarm works on it."""
         return self in (Phase.UPDATING, Phase.ROLLING_BACK, Phase.STARTING)
 
     @property
-    def back(self) -> bool:
+    def is_rollback(self) -> bool:
         """True if it returns, or returned, to the previous spec."""
         return self in (Phase.ROLLING_BACK, Phase.ROLLBACK_PAUSED, Phase.ROLLED_BACK)
 
@@ -41,10 +41,10 @@ class ReplicaStep(StrEnum):
     """Progress of one replica."""
 
     DONE = "done"
-    WATCHED = "watched"
+    MONITORING = "watched"
     """Running, for less than the policy's monitor time."""
     STARTING = "starting"
-    AGAIN = "again"
+    RETRYING = "again"
     """Further attempt after a failed one."""
     PENDING = "pending"
     """No suitable node."""
@@ -52,15 +52,15 @@ class ReplicaStep(StrEnum):
     STOPPING = "stopping"
     """The previous task is being stopped."""
     NEXT = "next"
-    WAITS = "waits"
+    WAITING = "waits"
     KEPT = "kept"
     """Left on the previous spec: the rollout has stopped."""
-    GOES_BACK = "goes back"
+    AWAITING_ROLLBACK = "goes back"
     """Still on the abandoned spec."""
 
 
 @dataclass(frozen=True, slots=True)
-class Lane:
+class Replica:
     """Replica: a slot, or a node of a global service."""
 
     slot: int
@@ -69,7 +69,7 @@ class Lane:
     step: ReplicaStep
     current: Task | None
     """Task that should run, else the newest."""
-    tried: tuple[Task, ...] = ()
+    failed_attempts: tuple[Task, ...] = ()
     """Tasks of this change that failed or ended before the current one, oldest first."""
     tasks: tuple[Task, ...] = ()
     """All known tasks, oldest first."""
@@ -77,7 +77,7 @@ class Lane:
     @property
     def attempts(self) -> int:
         """Number of its tasks that this change created."""
-        return len(self.tried) + (self.current is not None and self.current not in self.tried)
+        return len(self.failed_attempts) + (self.current is not None and self.current not in self.failed_attempts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,12 +91,12 @@ class Rollout:
     sides: Sides
     started: float | None
     ended: float | None
-    lanes: tuple[Lane, ...] = ()
-    known: bool = True
+    replicas: tuple[Replica, ...] = ()
+    tasks_listed: bool = True
     """True if the service's tasks were read."""
     done: int = 0
     """Replicas that run the service's present spec."""
-    wanted: int = 0
+    desired: int = 0
     failures: int = 0
     """Failures that count: of each replica its first task of this change, as in swarmkit's updater."""
     allowed: int | None = None
@@ -107,23 +107,23 @@ class Rollout:
     @property
     def config(self) -> RolloutConfig:
         """Its policy; swarmkit's defaults where the spec has none."""
-        return policy(self.service, back=self.phase.back)
+        return policy(self.service, rollback=self.phase.is_rollback)
 
     @property
-    def left(self) -> int:
+    def remaining(self) -> int:
         """Number of replicas still to be replaced."""
-        return max(0, self.wanted - self.done)
+        return max(0, self.desired - self.done)
 
     def eta(self, now: float) -> float | None:
         """Estimates the remaining seconds at the pace so far; returns ``None`` where that is impossible."""
-        if self.started is None or self.phase is not Phase.UPDATING or not 0 < self.done < self.wanted:
+        if self.started is None or self.phase is not Phase.UPDATING or not 0 < self.done < self.desired:
             return None
-        return max(1.0, (now - self.started) * self.left / self.done)
+        return max(1.0, (now - self.started) * self.remaining / self.done)
 
 
-def policy(service: Service, *, back: bool = False) -> RolloutConfig:
+def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
     """Returns the update policy, or that of rollbacks; swarmkit's defaults where the spec has none."""
-    return (service.rollback_config if back else service.update_config) or RolloutConfig()
+    return (service.rollback_config if rollback else service.update_config) or RolloutConfig()
 
 
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
@@ -132,42 +132,42 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
     update = service.update
-    convergence = _judge(service, tasks or (), parts, snapshot)
+    convergence = _evaluate(service, tasks or (), parts, snapshot)
     phase = _phase(service, convergence)
     if phase is Phase.DONE and tasks is not None:
         health = service_health(service, tasks, snapshot.nodes, now)
         if health.word == "failing":
             # A task that ends a moment after each start is running at almost any time.
-            phase, convergence = Phase.FAILED, replace(convergence, sentence=f"{service.name}: {health.reason}.")
-    config = policy(service, back=phase.back)
+            phase, convergence = Phase.FAILED, replace(convergence, message=f"{service.name}: {health.reason}.")
+    config = policy(service, rollback=phase.is_rollback)
     slots = _slots(tasks, snapshot, convergence.wanted, now) if tasks is not None else ()
-    lanes = _lanes(slots, parts, phase, config, now)
-    done = sum(1 for lane in lanes if lane.step in (ReplicaStep.DONE, ReplicaStep.WATCHED))
-    action = "pause" if phase.back and config.failure_action == "rollback" else config.failure_action
+    lanes = _replicas(slots, parts, phase, config, now)
+    done = sum(1 for lane in lanes if lane.step in (ReplicaStep.DONE, ReplicaStep.MONITORING))
+    action = "pause" if phase.is_rollback and config.failure_action == "rollback" else config.failure_action
     return Rollout(
         service=service,
         phase=phase,
         convergence=convergence,
         sides=parts,
         started=update.started if update is not None else service.updated,
-        ended=update.completed if update is not None and not phase.moves else None,
-        lanes=lanes,
-        known=tasks is not None,
+        ended=update.completed if update is not None and not phase.in_progress else None,
+        replicas=lanes,
+        tasks_listed=tasks is not None,
         done=done if tasks is not None else convergence.running,
-        wanted=convergence.wanted,
+        desired=convergence.wanted,
         failures=_failures(lanes, parts),
         allowed=None if action == "continue" else int(config.max_failure_ratio * len(lanes) + 1e-6),
         action=action,
     )
 
 
-def _judge(service: Service, tasks: Sequence[Task], parts: Sides, snapshot: Snapshot) -> Convergence:
+def _evaluate(service: Service, tasks: Sequence[Task], parts: Sides, snapshot: Snapshot) -> Convergence:
     """Asks for the judgement as if all its waiting times had passed: this change began earlier."""
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
-    began = None if service.update is None else 0.0
-    back = service.update is not None and service.update.state.startswith("rollback") and parts.by_hand
-    watch = Watch(service.id, service.update is not None, old, began, back, version=-1)
-    return judge(watch, snapshot, elapsed=1e9, steady=1e9)
+    started = None if service.update is None else 0.0
+    rolling_back = service.update is not None and service.update.state.startswith("rollback") and parts.manual
+    watch = Watch(service.id, service.update is not None, old, started, rolling_back, version=-1)
+    return evaluate_convergence(watch, snapshot, elapsed=1e9, steady=1e9)
 
 
 _PHASES = {
@@ -177,89 +177,103 @@ _PHASES = {
     "rollback_paused": Phase.ROLLBACK_PAUSED,
     "rollback_completed": Phase.ROLLED_BACK,
 }
-_ENDS = {Progress.CONVERGED: Phase.DONE, Progress.FAILED: Phase.FAILED, Progress.GONE: Phase.FAILED}
+_ENDS = {
+    ConvergenceState.CONVERGED: Phase.DONE,
+    ConvergenceState.FAILED: Phase.FAILED,
+    ConvergenceState.GONE: Phase.FAILED,
+}
 
 
 def _phase(service: Service, convergence: Convergence) -> Phase:
     """Corrects the phase of a requested rollback, which the judgement reports as converged."""
     state = service.update.state if service.update is not None else ""
     if state == "rollback_started" and convergence.progress.ended:  # see ``rollback_left_open``
-        return Phase.ROLLED_BACK if convergence.progress is Progress.CONVERGED else Phase.FAILED
+        return Phase.ROLLED_BACK if convergence.progress is ConvergenceState.CONVERGED else Phase.FAILED
     return _PHASES.get(state) or _ENDS.get(convergence.progress, Phase.STARTING)
 
 
-def _slots(tasks: Sequence[Task], snapshot: Snapshot, wanted: int, now: float) -> tuple[SlotHealth, ...]:
+def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) -> tuple[SlotHealth, ...]:
     """Returns the wanted replicas and, if these are too few, those whose task was just told to stop: a replica stays in
     the list between its previous task and its new one."""
-    found = slots_of(tasks, snapshot.nodes, now)
-    if len(found) >= wanted:
-        return found
-    here = {(slot.slot, slot.node_id if not slot.slot else "") for slot in found}
-    rest = [t for t in tasks if (t.slot, t.node_id if not t.slot else "") not in here and t.desired_state != "remove"]
+    slots = slots_of(tasks, snapshot.nodes, now)
+    if len(slots) >= desired:
+        return slots
+    seen = {(slot.slot, slot.node_id if not slot.slot else "") for slot in slots}
+    rest = [t for t in tasks if (t.slot, t.node_id if not t.slot else "") not in seen and t.desired_state != "remove"]
     for task in sorted(rest, key=lambda t: (t.is_over, -(t.since or 0.0))):
         key = (task.slot, task.node_id if not task.slot else "")
-        if key not in here and len(found) < wanted:
-            here.add(key)
-            found += slots_of([t for t in rest if (t.slot, "" if t.slot else t.node_id) == key], snapshot.nodes, now)
-    return tuple(sorted(found, key=lambda slot: (slot.slot, slot.node_id)))
+        if key not in seen and len(slots) < desired:
+            seen.add(key)
+            slots += slots_of([t for t in rest if (t.slot, "" if t.slot else t.node_id) == key], snapshot.nodes, now)
+    return tuple(sorted(slots, key=lambda slot: (slot.slot, slot.node_id)))
 
 
-def _lanes(
+def _replicas(
     slots: Sequence[SlotHealth], parts: Sides, phase: Phase, config: RolloutConfig, now: float
-) -> tuple[Lane, ...]:
-    found = [_lane(slot, parts, phase, config, now) for slot in slots]
-    waiting = sum(1 for lane in found if lane.step is ReplicaStep.WAITS)
+) -> tuple[Replica, ...]:
+    replicas = [_replica(slot, parts, phase, config, now) for slot in slots]
+    waiting = sum(1 for lane in replicas if lane.step is ReplicaStep.WAITING)
     # The updater's order is unpredictable: only the last replicas are known to be next.
-    if phase.moves and 0 < waiting <= (config.parallelism or waiting):
-        found = [replace(lane, step=ReplicaStep.NEXT) if lane.step is ReplicaStep.WAITS else lane for lane in found]
-    return tuple(found)
+    if phase.in_progress and 0 < waiting <= (config.parallelism or waiting):
+        replicas = [
+            replace(lane, step=ReplicaStep.NEXT) if lane.step is ReplicaStep.WAITING else lane for lane in replicas
+        ]
+    return tuple(replicas)
 
 
-def _lane(slot: SlotHealth, parts: Sides, phase: Phase, config: RolloutConfig, now: float) -> Lane:
+def _replica(slot: SlotHealth, parts: Sides, phase: Phase, config: RolloutConfig, now: float) -> Replica:
     current = slot.current
-    every = [*slot.past, *((current,) if current is not None else ())]
-    every.sort(key=lambda task: task.created or 0.0)
-    first = _first(every, parts)
+    all_tasks = [*slot.past, *((current,) if current is not None else ())]
+    all_tasks.sort(key=lambda task: task.created or 0.0)
+    first = _first(all_tasks, parts)
     tried = tuple(
         t
-        for t in every
-        if parts.fresh(t) and t.is_over and t is not current and (t.failed or t.error) and (t.created or 0.0) > first
+        for t in all_tasks
+        if parts.is_new(t) and t.is_over and t is not current and (t.failed or t.error) and (t.created or 0.0) > first
     )
-    step = _step(current, tried, parts, phase, config, now) if current is not None else ReplicaStep.WAITS
-    return Lane(slot.slot, slot.node_id, step, current, tried, tuple(every))
+    step = _step(current, tried, parts, phase, config, now) if current is not None else ReplicaStep.WAITING
+    return Replica(slot.slot, slot.node_id, step, current, tried, tuple(all_tasks))
 
 
 def _first(tasks: Sequence[Task], parts: Sides) -> float:
     """Returns the time after which attempts belong to this change. Earlier ones belong to another change to the same
     image: only a requested rollback knows its attempts by their image alone."""
-    if not (parts.by_hand and parts.images_differ):
+    if not (parts.manual and parts.images_differ):
         return 0.0
-    return max((t.created or 0.0 for t in tasks if parts.wanted(t) and (t.created or 0.0) < parts.started), default=0.0)
+    return max(
+        (t.created or 0.0 for t in tasks if parts.is_current(t) and (t.created or 0.0) < parts.started), default=0.0
+    )
 
 
 def _step(
     task: Task, tried: Sequence[Task], parts: Sides, phase: Phase, config: RolloutConfig, now: float
 ) -> ReplicaStep:
-    going = task.desired_state in ("shutdown", "remove") and not task.is_over
-    if not parts.wanted(task):
-        if phase.back:
-            return ReplicaStep.STOPPING if going else ReplicaStep.GOES_BACK if phase.moves else ReplicaStep.KEPT
-        if not phase.moves:
+    stopping = task.desired_state in ("shutdown", "remove") and not task.is_over
+    if not parts.is_current(task):
+        if phase.is_rollback:
+            return (
+                ReplicaStep.STOPPING
+                if stopping
+                else ReplicaStep.AWAITING_ROLLBACK
+                if phase.in_progress
+                else ReplicaStep.KEPT
+            )
+        if not phase.in_progress:
             return ReplicaStep.KEPT
-        return ReplicaStep.STOPPING if going else ReplicaStep.WAITS
+        return ReplicaStep.STOPPING if stopping else ReplicaStep.WAITING
     if task.state == "complete":
         return ReplicaStep.DONE
     if task.is_over:
         return ReplicaStep.FAILED
     if task.state == "running":
         young = task.since is not None and now - task.since < config.monitor
-        return ReplicaStep.WATCHED if young and phase.moves and parts.fresh(task) else ReplicaStep.DONE
+        return ReplicaStep.MONITORING if young and phase.in_progress and parts.is_new(task) else ReplicaStep.DONE
     if task.state == "pending" and task.error:
         return ReplicaStep.PENDING
-    return ReplicaStep.AGAIN if tried else ReplicaStep.STARTING
+    return ReplicaStep.RETRYING if tried else ReplicaStep.STARTING
 
 
-def _failures(lanes: Sequence[Lane], parts: Sides) -> int:
+def _failures(lanes: Sequence[Replica], parts: Sides) -> int:
     """Counts the replicas whose first task of this change failed, as the updater does: later tasks are started by the
     restart policy."""
     count = 0

@@ -23,12 +23,12 @@ class Sides:
     differ or nothing is known."""
     started: float = 0.0
     """Time from which new tasks belong to this change."""
-    back: bool = False
-    by_hand: bool = False
+    is_rollback: bool = False
+    manual: bool = False
     """True if the user requested a rollback: the engine's own leaves no spec to go back to."""
-    turned: float | None = None
+    rollback_start: float | None = None
     """Start of the engine's own rollback, if known."""
-    over: bool = False
+    completed: bool = False
     """True if the rollout completed: then all running tasks are as wanted."""
 
     @property
@@ -36,34 +36,34 @@ class Sides:
         """True if the image distinguishes both sides."""
         return bool(self.other) and self.other != self.image
 
-    def fresh(self, task: Task) -> bool:
+    def is_new(self, task: Task) -> bool:
         """Tells whether this change created the task: a new one, or in a rollback an abandoned one."""
-        if not self.back:
+        if not self.is_rollback:
             return (task.created or 0.0) >= self.started
         if self.images_differ:
             return task.image == self.other
-        if self.by_hand or self.turned is None:
+        if self.manual or self.rollback_start is None:
             return (task.created or 0.0) >= self.started
-        return self.started <= (task.created or 0.0) < self.turned
+        return self.started <= (task.created or 0.0) < self.rollback_start
 
-    def wanted(self, task: Task) -> bool:
+    def is_current(self, task: Task) -> bool:
         """Tells whether the task has the present spec."""
-        made = task.created or 0.0
-        if not self.back:
-            return self.over or made >= self.started
+        created = task.created or 0.0
+        if not self.is_rollback:
+            return self.completed or created >= self.started
         if self.images_differ:
             return task.image == self.image
-        if self.over:
+        if self.completed:
             return True
-        if self.by_hand or self.turned is None:
-            return made >= self.started
-        return made >= self.turned or made < self.started
+        if self.manual or self.rollback_start is None:
+            return created >= self.started
+        return created >= self.rollback_start or created < self.started
 
     def counted(self, task: Task) -> bool:
         """Tells whether its failure counts against the present policy."""
-        if self.back:
-            return self.wanted(task) and (task.created or 0.0) >= (self.turned or self.started)
-        return self.fresh(task)
+        if self.is_rollback:
+            return self.is_current(task) and (task.created or 0.0) >= (self.rollback_start or self.started)
+        return self.is_new(task)
 
 
 def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = None) -> Sides:
@@ -71,18 +71,26 @@ def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = Non
     update = service.update
     if update is None:
         # Nothing is being replaced: the existing tasks are as wanted; those created since show the change's effect.
-        return Sides(service.image, started=service.updated or 0.0, over=True)
+        return Sides(service.image, started=service.updated or 0.0, completed=True)
     started = update.started or 0.0
     if not update.state.startswith("rollback"):
-        return Sides(service.image, service.previous_image, started, over=update.state == "completed")
-    by_hand = bool(service.previous_image)
-    other = service.previous_image or _given_up(service, tasks, started)
-    turned = rolled_at if rolled_at is not None and rolled_at >= started else None
-    over = update.state == "rollback_completed"
-    return Sides(service.image, other, started, back=True, by_hand=by_hand, turned=turned, over=over)
+        return Sides(service.image, service.previous_image, started, completed=update.state == "completed")
+    manual = bool(service.previous_image)
+    other = service.previous_image or _abandoned_image(service, tasks, started)
+    rollback_start = rolled_at if rolled_at is not None and rolled_at >= started else None
+    completed = update.state == "rollback_completed"
+    return Sides(
+        service.image,
+        other,
+        started,
+        is_rollback=True,
+        manual=manual,
+        rollback_start=rollback_start,
+        completed=completed,
+    )
 
 
-def _given_up(service: Service, tasks: Iterable[Task], started: float) -> str:
+def _abandoned_image(service: Service, tasks: Iterable[Task], started: float) -> str:
     """Returns the abandoned image: the engine's own rollback forgets it, its tasks do not."""
     tried = [t for t in tasks if (t.created or 0.0) >= started and t.image not in ("", service.image)]
     return max(tried, key=lambda t: t.created or 0.0).image if tried else ""

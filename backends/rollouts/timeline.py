@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from backends.model import Task
-from backends.rollouts.rollout import Lane, Phase, Rollout
+from backends.rollouts.rollout import Phase, Replica, Rollout
 
 
 class IntervalKind(StrEnum):
@@ -30,34 +30,42 @@ class Interval:
     """True if it ended with a failure."""
 
 
-def intervals(lane: Lane, run: Rollout, now: float) -> tuple[Interval, ...]:
+def intervals(lane: Replica, run: Rollout, now: float) -> tuple[Interval, ...]:
     """Returns the intervals of a replica, oldest first; where two overlap, the later one is the newer task. A task's
     states are stamped by its node, its creation by the leader: a clock that is ahead shortens an interval."""
-    found: list[Interval] = []
+    result: list[Interval] = []
     for task in lane.tasks:
-        found += _of(task, run, now)
-    return tuple(sorted(found, key=lambda interval: interval.start))
+        result += _task_intervals(task, run, now)
+    return tuple(sorted(result, key=lambda interval: interval.start))
 
 
-def _of(task: Task, run: Rollout, now: float) -> list[Interval]:
-    made = task.created or task.since or run.started or now
-    since = max(made, task.since or made)
-    kind = IntervalKind.NEW if run.sides.fresh(task) else IntervalKind.BEFORE
+def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
+    created = task.created or task.since or run.started or now
+    since = max(created, task.since or created)
+    kind = IntervalKind.NEW if run.sides.is_new(task) else IntervalKind.BEFORE
     if task.is_over:
         if task.failed:
             # Its start is not kept: the whole attempt is one interval.
             shown = IntervalKind.STARTING if kind is IntervalKind.NEW else kind
-            return [Interval(shown, made, max(since, made), failed=True)]
-        return [Interval(kind, made, since)]
+            return [Interval(shown, created, max(since, created), failed=True)]
+        return [Interval(kind, created, since)]
     if task.state == "running":
-        waited = [Interval(IntervalKind.STARTING, made, since)] if made >= (run.started or 0.0) and since > made else []
+        waited = (
+            [Interval(IntervalKind.STARTING, created, since)]
+            if created >= (run.started or 0.0) and since > created
+            else []
+        )
         return [*waited, Interval(kind, since, max(now, since))]
-    return [Interval(IntervalKind.STARTING, made, max(now, made))]
+    return [Interval(IntervalKind.STARTING, created, max(now, created))]
 
 
 def span(run: Rollout, now: float) -> tuple[float, float]:
     """Returns the start and end of the visible time: the rollout with a moment before it, up to now or to its end."""
     start = run.started if run.started is not None else now
-    last = max((task.since or 0.0 for lane in run.lanes for task in lane.tasks), default=0.0)
-    end = now if run.phase.moves or run.phase in (Phase.PAUSED, Phase.ROLLBACK_PAUSED) else max(run.ended or 0.0, last)
+    last = max((task.since or 0.0 for lane in run.replicas for task in lane.tasks), default=0.0)
+    end = (
+        now
+        if run.phase.in_progress or run.phase in (Phase.PAUSED, Phase.ROLLBACK_PAUSED)
+        else max(run.ended or 0.0, last)
+    )
     return start, min(now, max(end, start + 1.0)) if now > start else start + 1.0

@@ -15,25 +15,25 @@ from backends.ssh.hostkeys import KnownHosts, Trust
 from backends.ssh.keys import KeyRing
 from backends.ssh.login import Login
 from backends.ssh.names import is_address
-from backends.ssh.offers import Wanted
+from backends.ssh.offers import InputRequired
 from backends.ssh.questions import Answers
 from backends.ssh.report import LoginStep
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection
 
 #: Limits in seconds for the TCP connection, for the server's greeting after it, and for the login.
-CONNECT_LIMIT, GREETING_LIMIT, LOGIN_LIMIT = 5.0, 8.0, 30.0
+CONNECT_TIMEOUT, GREETING_TIMEOUT, LOGIN_TIMEOUT = 5.0, 8.0, 30.0
 #: Limit in seconds for the TCP connection to a machine that was there a moment ago: a lost SYN is sent again after 1 s
 #: and 3 s, and a fresh one finds a restored link sooner.
-QUICK_LIMIT = 2.5
+QUICK_TIMEOUT = 2.5
 #: (seconds, maximum of unanswered ones) of SSH's own keepalive. The kernel notices a cut link; this one notices a
 #: frozen sshd. Behind a hop the kernel sees only the hop.
-_KEEPALIVE, _KEEPALIVE_BEHIND = (30, 2), (3, 2)
+_KEEPALIVE, _KEEPALIVE_INDIRECT = (30, 2), (3, 2)
 #: Ciphers in order of preference, those with hardware support first: asyncssh does AES-GCM about twice as fast as
 #: ChaCha20.
-_FAST = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
+_FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 
 
 class Attempt:
@@ -41,118 +41,118 @@ class Attempt:
 
     def __init__(
         self,
-        target: Target,
+        target: SshTarget,
         *,
         answers: Answers,
-        ring: KeyRing,
+        keyring: KeyRing,
         known_hosts: KnownHosts,
         lookups: dial.Lookups,
         gate: asyncio.Semaphore,
-        asking: Callable[[bool], None],
+        on_prompt: Callable[[bool], None],
         quick: bool = False,
     ) -> None:
         """``asking`` is called when the user is asked, and when that has ended."""
         self._target, self._known_hosts, self._lookups = target, known_hosts, lookups
-        self._gate, self._asking, self._quick = gate, asking, quick
+        self._gate, self._on_prompt, self._quick = gate, on_prompt, quick
         self._holding = False
-        self._clock: asyncio.Timeout | None = None
+        self._timeout: asyncio.Timeout | None = None
         self._limit = 0.0
-        self._began = 0.0
+        self._started = 0.0
         self._dialled = self._done = False
         self.proxy: Proxy | None = None
-        self.login = Login(target, answers, ring, self._pause, self._login_begins)
+        self.login = Login(target, answers, keyring, self._pause, self._on_login_start)
         self.addresses: tuple[str, ...] = ()
         self.steps: list[LoginStep] = []
 
     async def connect(self, tunnel: SSHClientConnection | None) -> SSHClientConnection:
         """Connects and logs in. Raises ``Wanted`` where the user must answer first, else ``BackendError``."""
         loop = asyncio.get_running_loop()
-        await self._take_gate()
-        self._began = loop.time()
+        await self._acquire_gate()
+        self._started = loop.time()
         trust: Trust | None = None
-        made: socket.socket | None = None
+        sock: socket.socket | None = None
         try:
             trust = self._known_hosts.trust(self._target)
             algorithms = _algorithms(self._target, trust)
-            async with asyncio.timeout(None) as self._clock:
+            async with asyncio.timeout(None) as self._timeout:
                 if self._target.proxy_command:
                     self.proxy = Proxy(self._target.proxy_command)
-                    made = await self.proxy.start()
-                    self.login.ended = self.proxy.end
+                    sock = await self.proxy.start()
+                    self.login.on_end = self.proxy.end
                 elif tunnel is None:
-                    made = await self._dial()
+                    sock = await self._dial()
                 self._dialled = True
-                self._allow(GREETING_LIMIT)
-                connection = await self._greet(trust, algorithms, made, tunnel)
-                made = None
+                self._set_timeout(GREETING_TIMEOUT)
+                connection = await self._handshake(trust, algorithms, sock, tunnel)
+                sock = None
             self._done = True
-            self._noted("login", True, self.login.record.used)
+            self._record_step("login", True, self.login.record.used)
             return connection
-        except Wanted:
+        except InputRequired:
             raise
         except Exception as error:
             pending, self.login.pending = self.login.pending, None
             if pending is not None:
                 raise pending from error
             if self.proxy is not None:
-                await self.proxy.settled()
-            known = self._explained(error, trust)
-            self._noted(self._failed_step(known), False, str(known))
-            raise known from error
+                await self.proxy.wait_for_stderr()
+            failure = self._explain_error(error, trust)
+            self._record_step(self._failed_step(failure), False, str(failure))
+            raise failure from error
         finally:
-            self._clock = None
-            if made is not None:
-                made.close()
+            self._timeout = None
+            if sock is not None:
+                sock.close()
             self.login.close()
-            self._give_gate()
+            self._release_gate()
             if not self._done and self.proxy is not None:
                 await self.proxy.finish()
 
-    def _explained(self, error: Exception, trust: Trust | None) -> BackendError:
+    def _explain_error(self, error: Exception, trust: Trust | None) -> BackendError:
         import asyncssh
 
-        shown = self.login.shown
+        server_key = self.login.untrusted_key
         if isinstance(error, asyncssh.HostKeyNotVerifiable) and trust is not None:
-            if shown is not None:
-                return self._known_hosts.refusal(self._target, trust, shown, str(error))
+            if server_key is not None:
+                return self._known_hosts.rejection_error(self._target, trust, server_key, str(error))
             if "revoked" in str(error) and trust.revoked:
-                return self._known_hosts.refusal(self._target, trust, trust.revoked[0], str(error))
+                return self._known_hosts.rejection_error(self._target, trust, trust.revoked[0], str(error))
         if isinstance(error, asyncssh.PermissionDenied):
-            self.login.refused()
-        said = self.proxy.words if self.proxy is not None else ""
-        return problems.explain(self._target, error, self.login if self._dialled else None, self._limit, said)
+            self.login.on_rejected()
+        proxy_stderr = self.proxy.last_stderr if self.proxy is not None else ""
+        return problems.explain(self._target, error, self.login if self._dialled else None, self._limit, proxy_stderr)
 
     async def _dial(self) -> socket.socket:
         target = self._target
-        self._allow(QUICK_LIMIT if self._quick else target.limit or CONNECT_LIMIT)
+        self._set_timeout(QUICK_TIMEOUT if self._quick else target.limit or CONNECT_TIMEOUT)
         if is_address(target.host) and "%" not in target.host:
             family = socket.AF_INET6 if ":" in target.host else socket.AF_INET
-            where = (target.host, target.port, 0, 0) if ":" in target.host else (target.host, target.port)
-            found: Sequence[dial.Address] = [(family, socket.SOCK_STREAM, 0, "", where)]
+            sockaddr = (target.host, target.port, 0, 0) if ":" in target.host else (target.host, target.port)
+            candidates: Sequence[dial.Address] = [(family, socket.SOCK_STREAM, 0, "", sockaddr)]
         else:
-            found = await self._lookups.find(target.host, target.port, target.family, self._limit)
-        self.addresses = tuple(dict.fromkeys(str(address[4][0]) for address in found))
-        made = await dial.dial(found, self._limit)
-        self._noted("connect", True, f"{made.getpeername()[0]} port {target.port} answers")
-        return made
+            candidates = await self._lookups.find(target.host, target.port, target.family, self._limit)
+        self.addresses = tuple(dict.fromkeys(str(address[4][0]) for address in candidates))
+        sock = await dial.dial(candidates, self._limit)
+        self._record_step("connect", True, f"{sock.getpeername()[0]} port {target.port} answers")
+        return sock
 
-    async def _greet(
+    async def _handshake(
         self,
         trust: Trust,
         algorithms: dict[str, list[str]],
-        made: socket.socket | None,
+        sock: socket.socket | None,
         tunnel: SSHClientConnection | None,
     ) -> SSHClientConnection:
         import asyncssh
 
         target = self._target
-        behind = made is None or self.proxy is not None or not dial.kernel_watches()
-        interval, count = _KEEPALIVE_BEHIND if behind else _KEEPALIVE
-        more: dict[str, object] = {**algorithms}
+        indirect = sock is None or self.proxy is not None or not dial.has_user_timeout()
+        interval, count = _KEEPALIVE_INDIRECT if indirect else _KEEPALIVE
+        options: dict[str, object] = {**algorithms}
         if tunnel is not None:
-            more["tunnel"] = tunnel
+            options["tunnel"] = tunnel
         else:
-            more["sock"] = made
+            options["sock"] = sock
         connection: SSHClientConnection = await asyncssh.connect(
             target.host,
             target.port,
@@ -172,51 +172,51 @@ class Attempt:
             login_timeout=0,
             keepalive_interval=interval,
             keepalive_count_max=count,
-            **more,
+            **options,
         )
         key = connection.get_server_host_key()
         if key is not None:
-            self._noted("host key", True, f"{key.get_algorithm()} {key.get_fingerprint()}")
+            self._record_step("host key", True, f"{key.get_algorithm()} {key.get_fingerprint()}")
         return connection
 
     # -- the clock --------------------------------------------------------------------------------------
 
-    def _allow(self, seconds: float) -> None:
+    def _set_timeout(self, seconds: float) -> None:
         self._limit = seconds
-        if self._clock is not None:
+        if self._timeout is not None:
             with contextlib.suppress(RuntimeError):  # the time has just run out
-                self._clock.reschedule(asyncio.get_running_loop().time() + seconds)
+                self._timeout.reschedule(asyncio.get_running_loop().time() + seconds)
 
-    def _login_begins(self) -> None:
-        self._allow(LOGIN_LIMIT)
+    def _on_login_start(self) -> None:
+        self._set_timeout(LOGIN_TIMEOUT)
 
     @contextlib.asynccontextmanager
     async def _pause(self) -> AsyncIterator[None]:
-        if self._clock is not None:
+        if self._timeout is not None:
             with contextlib.suppress(RuntimeError):
-                self._clock.reschedule(None)
-        self._give_gate()
-        self._asking(True)
+                self._timeout.reschedule(None)
+        self._release_gate()
+        self._on_prompt(True)
         try:
             yield
         finally:
-            self._asking(False)
-            self._allow(LOGIN_LIMIT)
-        await self._take_gate()
+            self._on_prompt(False)
+            self._set_timeout(LOGIN_TIMEOUT)
+        await self._acquire_gate()
 
-    async def _take_gate(self) -> None:
+    async def _acquire_gate(self) -> None:
         await self._gate.acquire()
         self._holding = True
 
-    def _give_gate(self) -> None:
+    def _release_gate(self) -> None:
         if self._holding:
             self._holding = False
             self._gate.release()
 
     # -- what was tried ---------------------------------------------------------------------------------
 
-    def _noted(self, name: str, ok: bool, text: str) -> None:
-        self.steps.append(LoginStep(name, ok, asyncio.get_running_loop().time() - self._began, text))
+    def _record_step(self, name: str, ok: bool, text: str) -> None:
+        self.steps.append(LoginStep(name, ok, asyncio.get_running_loop().time() - self._started, text))
 
     def _failed_step(self, error: BackendError) -> str:
         from backends.errors import HostKeyRefused
@@ -226,23 +226,23 @@ class Attempt:
         return "login" if self.login.phase == "login" else "connect"
 
 
-def _algorithms(target: Target, trust: Trust) -> dict[str, list[str]]:
+def _algorithms(target: SshTarget, trust: Trust) -> dict[str, list[str]]:
     """Returns asyncssh's options for the algorithms to offer. Raises ``Unreachable`` where a list of the configuration
     leaves none: the defaults would use what the user has excluded."""
     from asyncssh import encryption, kex, mac
 
-    def usable(option: str, wanted: Sequence[str], known: Sequence[bytes]) -> list[str]:
+    def usable(option: str, configured: Sequence[str], available: Sequence[bytes]) -> list[str]:
         # asyncssh refuses a list with names that it does not know.
-        if supported := [name for name in wanted if name.encode() in known]:
+        if supported := [name for name in configured if name.encode() in available]:
             return supported
-        raise problems.no_algorithm(target.host, option, wanted)
+        raise problems.no_algorithm(target.host, option, configured)
 
     default = [name.decode() for name in encryption.get_default_encryption_algs()]
     ciphers = usable("Ciphers", target.ciphers or default, encryption.get_encryption_algs())
     options = {
         "encryption_algs": [
-            *(name for name in _FAST if name in ciphers),
-            *(name for name in ciphers if name not in _FAST),
+            *(name for name in _FAST_CIPHERS if name in ciphers),
+            *(name for name in ciphers if name not in _FAST_CIPHERS),
         ],
         "server_host_key_algs": trust.algorithms(target.host_key_types),
     }

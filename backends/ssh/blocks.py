@@ -20,21 +20,21 @@ from backends.ssh import names
 #: System-wide configuration file; see ssh_config(5).
 SYSTEM = Path("/etc/ssh/ssh_config")
 #: Depth to which ssh follows ``Include`` (``READCONF_MAX_DEPTH`` of readconf.c).
-_DEEPEST = 16
+_MAX_INCLUDE_DEPTH = 16
 #: Options that may distinguish hosts in other ways, and the value with which they do not.
 _UNCONDITIONAL = {"match": "all", "canonicalizehostname": "no"}
 _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 
 
-class Blocks:
+class HostBlocks:
     """All ``Host`` lines of the files that ssh would read, those of included files too, whether or not they apply where
     they are included: a line too many only separates hosts that are alike."""
 
     def __init__(self, home: Path, file: Path | None) -> None:
         """``file`` replaces both files, as with ``ssh -F``."""
-        self._lists: list[tuple[str, ...]] = []
-        self._sure = True
-        self._named: set[str] = set()
+        self._pattern_lists: list[tuple[str, ...]] = []
+        self._reliable = True
+        self._hostnames: set[str] = set()
         """Values of ``HostName``. Asked about one, ``ssh -G`` hides that its aliases lead to it."""
         user = home / ".ssh"
         files = [(file, user)] if file is not None else [(user / "config", user), (SYSTEM, SYSTEM.parent)]
@@ -44,14 +44,14 @@ class Blocks:
     def signature(self, host: str) -> tuple[bool, ...] | None:
         """Returns a key that is equal for hosts with equal settings, except for the host's name itself; ``None`` where
         that is unknown."""
-        if not self._sure or host.lower() in self._named:
+        if not self._reliable or host.lower() in self._hostnames:
             return None
-        return tuple(_speaks_of(patterns, host) for patterns in self._lists)
+        return tuple(_matches_host(patterns, host) for patterns in self._pattern_lists)
 
     def hosts(self) -> tuple[str, ...]:
         """Returns the literal host names, without patterns, in their order. Leaves out invalid names: systemd's
         ``machine/.host`` (``20-systemd-ssh-proxy.conf``, from version 256 on) is this machine itself."""
-        return tuple(dict.fromkeys(word for words in self._lists for word in words if names.is_host(word)))
+        return tuple(dict.fromkeys(word for words in self._pattern_lists for word in words if names.is_host(word)))
 
     def _read(self, path: Path, base: Path, depth: int) -> None:
         try:
@@ -59,51 +59,51 @@ class Blocks:
         except FileNotFoundError:
             return
         except (OSError, ValueError):
-            self._sure = False
+            self._reliable = False
             return
-        if depth > _DEEPEST:
-            self._sure = False
+        if depth > _MAX_INCLUDE_DEPTH:
+            self._reliable = False
             return
-        for name, words in _lines(text):
+        for name, args in _lines(text):
             if name == "host":
-                self._lists.append(tuple(words))
+                self._pattern_lists.append(tuple(args))
             elif name == "hostname":
-                self._named.update(word.lower() for word in words)
+                self._hostnames.update(word.lower() for word in args)
             elif name in _UNCONDITIONAL:
-                self._sure = self._sure and [word.lower() for word in words] == [_UNCONDITIONAL[name]]
+                self._reliable = self._reliable and [word.lower() for word in args] == [_UNCONDITIONAL[name]]
             elif name == "include":
-                for word in words:
+                for word in args:
                     self._include(word, base, depth)
 
-    def _include(self, word: str, base: Path, depth: int) -> None:
-        if "%" in word or "$" in word:
-            self._sure = False
+    def _include(self, pattern: str, base: Path, depth: int) -> None:
+        if "%" in pattern or "$" in pattern:
+            self._reliable = False
             return
-        for found in sorted(glob.glob(str(base / folders.whole(word)))):
-            self._read(Path(found), base, depth + 1)
+        for path in sorted(glob.glob(str(base / folders.expand(pattern)))):
+            self._read(Path(path), base, depth + 1)
 
 
 def _lines(text: str) -> Iterator[tuple[str, Sequence[str]]]:
     for line in text.splitlines():
-        found = _LINE.match(line)
-        if found is None:
+        match = _LINE.match(line)
+        if match is None:
             continue
         try:
-            yield found[1].lower(), shlex.split(found[2], comments=True)
+            yield match[1].lower(), shlex.split(match[2], comments=True)
         except ValueError:
             yield "match", ("unreadable",)
 
 
-def _speaks_of(patterns: Sequence[str], host: str) -> bool:
+def _matches_host(patterns: Sequence[str], host: str) -> bool:
     """Matches as ``match_hostname`` of OpenSSH's readconf.c does: a matching negated pattern overrules all others."""
-    found = False
+    matched = False
     for pattern in patterns:
         negated = pattern.startswith("!")
         if _pattern(pattern.removeprefix("!")).fullmatch(host):
             if negated:
                 return False
-            found = True
-    return found
+            matched = True
+    return matched
 
 
 @functools.lru_cache(maxsize=1024)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.pool import SshLink
-from backends.ssh.sessions import LAG, SessionSlot, Use
+from backends.ssh.sessions import RELEASE_DELAY, SessionSlot, Use
 from backends.transport.pipe import PlainPipe, TcpPipe
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ WINDOW = 4 * 1024 * 1024
 #: Maximum bytes of a packet: nothing of one is read before all of it is there, which over 64 kbit/s is a second.
 PACKET = 8 * 1024
 #: Seconds that opening a channel may take, the wait for a slot included.
-CHANNEL_LIMIT = 15.0
+CHANNEL_TIMEOUT = 15.0
 
 
 class ChannelSession:
@@ -63,16 +63,16 @@ class ChannelSession:
 async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNIXChannel[bytes]:
     """Opens a channel to a socket there, its data given to ``session``. Raises ``asyncssh.ChannelOpenError``, which has
     no reason, or ``BackendError``."""
-    connection = await link.up()
-    made: Any = session
+    connection = await link.connect()
+    handler: Any = session
     try:
-        with _in_words(link):
-            async with asyncio.timeout(CHANNEL_LIMIT):
+        with _translate_errors(link):
+            async with asyncio.timeout(CHANNEL_TIMEOUT):
                 channel, _ = await connection.create_unix_connection(
-                    lambda: made, path, encoding=None, window=WINDOW, max_pktsize=PACKET
+                    lambda: handler, path, encoding=None, window=WINDOW, max_pktsize=PACKET
                 )
     except TimeoutError as error:
-        raise TimedOut(f"{link.target.host} did not open {path} within {CHANNEL_LIMIT:g} s.") from error
+        raise TimedOut(f"{link.target.host} did not open {path} within {CHANNEL_TIMEOUT:g} s.") from error
     return channel
 
 
@@ -80,15 +80,15 @@ async def open_tcp(link: SshLink, host: str, port: int) -> TcpPipe:
     """Opens a connection from there to an address. Raises ``Unreachable`` with the server's reason."""
     import asyncssh
 
-    connection = await link.up()
+    connection = await link.connect()
     try:
-        with _in_words(link):
-            async with asyncio.timeout(CHANNEL_LIMIT):
+        with _translate_errors(link):
+            async with asyncio.timeout(CHANNEL_TIMEOUT):
                 reader, writer = await connection.open_connection(
                     host, port, encoding=None, window=WINDOW, max_pktsize=PACKET
                 )
     except TimeoutError as error:
-        raise TimedOut(f"{link.target.host} did not reach {host}:{port} within {CHANNEL_LIMIT:g} s.") from error
+        raise TimedOut(f"{link.target.host} did not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error
     except asyncssh.ChannelOpenError as error:
         raise Unreachable(f"{link.target.host} does not reach {host}:{port}: {error.reason}.") from error
     return PlainPipe(cast(Any, reader), cast(Any, writer))
@@ -110,28 +110,28 @@ async def open_session(
     """
     import asyncssh
 
-    made: Any = session
+    handler: Any = session
     try:
-        async with asyncio.timeout(CHANNEL_LIMIT):
+        async with asyncio.timeout(CHANNEL_TIMEOUT):
             while True:
-                connection = await link.up()
+                connection = await link.connect()
                 slot = await link.sessions.take(use)
                 session.on_end = slot.free
                 on_slot(slot)
                 try:
-                    with _in_words(link):
+                    with _translate_errors(link):
                         channel, _ = await connection.create_session(
-                            lambda: made, command, encoding=None, window=WINDOW, max_pktsize=PACKET, **options
+                            lambda: handler, command, encoding=None, window=WINDOW, max_pktsize=PACKET, **options
                         )
                     return channel
                 except asyncssh.ChannelOpenError:
                     slot.free(opened=False)
-                    if not link.sessions.refused():
+                    if not link.sessions.on_refused():
                         raise
                 except BaseException:
                     slot.free()
                     raise
-                await asyncio.sleep(LAG)
+                await asyncio.sleep(RELEASE_DELAY)
     except TimeoutError as error:
         raise TimedOut(
             f"{link.target.host} allows no more sessions on one connection, and none came free.",
@@ -140,13 +140,13 @@ async def open_session(
 
 
 @contextlib.contextmanager
-def _in_words(link: SshLink) -> Iterator[None]:
+def _translate_errors(link: SshLink) -> Iterator[None]:
     import asyncssh
 
     try:
         yield
     except asyncssh.ChannelOpenError as error:
-        if not link.standing:
+        if not link.is_connected:
             raise Disconnected(f"The SSH connection to {link.target.host} was lost.", original=str(error)) from error
         raise
     except (asyncssh.Error, OSError) as error:

@@ -23,13 +23,13 @@ from backends import folders
 from backends.errors import TimedOut, Unreachable
 from backends.quoting import command_line
 from backends.ssh import library
-from backends.ssh.blocks import Blocks
+from backends.ssh.blocks import HostBlocks
 from backends.ssh.config_reader import read_config
 
 #: Limit in seconds; ``Match exec`` may run anything.
-_LIMIT = 10.0
+_TIMEOUT = 10.0
 #: Maximum of concurrent runs: one costs 20 ms of a core.
-_AT_ONCE = 4
+_MAX_CONCURRENT = 4
 _APPLYING = re.compile(r"debug1: (?P<file>.+) line \d+: Applying options for (?P<host>.+)")
 _HASH = re.compile(r"[0-9a-f]{40}")
 #: Options that may be given several times, or hold several values.
@@ -56,20 +56,20 @@ class SshSettings:
     origin: str
     """Source in words: ``~/.ssh/config, Host worker-*``, or ``ssh -G``."""
 
-    def one(self, name: str, default: str = "") -> str:
+    def get(self, name: str, default: str = "") -> str:
         """Returns the value of an option; the default where there is none, or ``none``."""
-        found = " ".join(self.values.get(name, ()))
-        return default if not found or found.lower() == "none" else found
+        value = " ".join(self.values.get(name, ()))
+        return default if not value or value.lower() == "none" else value
 
-    def several(self, name: str) -> tuple[str, ...]:
+    def get_all(self, name: str) -> tuple[str, ...]:
         """Returns all values of an option."""
-        found = self.values.get(name, ())
-        return () if len(found) == 1 and found[0].lower() == "none" else found
+        values = self.values.get(name, ())
+        return () if len(values) == 1 and values[0].lower() == "none" else values
 
-    def says(self, name: str, default: bool) -> bool:
+    def get_bool(self, name: str, default: bool) -> bool:
         """Tells whether an option is ``yes`` (some print ``true``)."""
-        found = self.one(name).lower()
-        return found in ("yes", "true") if found else default
+        value = self.get(name).lower()
+        return value in ("yes", "true") if value else default
 
 
 class SshConfig:
@@ -82,11 +82,11 @@ class SshConfig:
         self._file = file
         self._program = program
         self._which = functools.cache(shutil.which)
-        self._known: dict[tuple[str, str, int], SshSettings] = {}
-        self._blocks: Blocks | None = None
-        self._alike: dict[tuple[tuple[bool, ...], str, int], SshSettings] = {}
+        self._cache: dict[tuple[str, str, int], SshSettings] = {}
+        self._blocks: HostBlocks | None = None
+        self._by_signature: dict[tuple[tuple[bool, ...], str, int], SshSettings] = {}
         """Settings of one host, valid for all hosts with the same blocks."""
-        self._gate = asyncio.Semaphore(_AT_ONCE)
+        self._gate = asyncio.Semaphore(_MAX_CONCURRENT)
 
     @property
     def home(self) -> Path:
@@ -95,8 +95,8 @@ class SshConfig:
 
     def forget(self) -> None:
         """Forgets all settings: the files may have been edited."""
-        self._known.clear()
-        self._alike.clear()
+        self._cache.clear()
+        self._by_signature.clear()
         self._which.cache_clear()
         self._blocks = None
 
@@ -105,34 +105,34 @@ class SshConfig:
         configuration, or ``TimedOut``."""
         key = (host, user, port)
         async with self._gate:
-            if key not in self._known:
+            if key not in self._cache:
                 program = self._which("ssh") if self._program is None else self._program
                 if program:
-                    self._known[key] = await self._told(program, host, user, port)
+                    self._cache[key] = await self._from_ssh(program, host, user, port)
                 else:
-                    self._known[key] = await self._read(host, user, port)
-        return self._known[key]
+                    self._cache[key] = await self._read(host, user, port)
+        return self._cache[key]
 
-    async def _told(self, program: str, host: str, user: str, port: int) -> SshSettings:
+    async def _from_ssh(self, program: str, host: str, user: str, port: int) -> SshSettings:
         if self._blocks is None:
-            self._blocks = Blocks(_ssh_home(self._home), self._file)
+            self._blocks = HostBlocks(_ssh_home(self._home), self._file)
         blocks = self._blocks.signature(host)
         if blocks is None:
-            return await self._ask(program, host, user, port)
-        if (alike := self._alike.get((blocks, user, port))) is not None:
-            return replace(alike, values={**alike.values, "host": (host,), "hostname": (host.lower(),)})
-        found = await self._ask(program, host, user, port)
-        if _nameless(found, host):
-            self._alike[blocks, user, port] = found
-        return found
+            return await self._run_ssh(program, host, user, port)
+        if (shared := self._by_signature.get((blocks, user, port))) is not None:
+            return replace(shared, values={**shared.values, "host": (host,), "hostname": (host.lower(),)})
+        settings = await self._run_ssh(program, host, user, port)
+        if _is_host_independent(settings, host):
+            self._by_signature[blocks, user, port] = settings
+        return settings
 
-    async def _ask(self, program: str, host: str, user: str, port: int) -> SshSettings:
-        words = [program, "-v", "-G"]
-        words += ["-F", str(self._file)] if self._file else []
-        words += ["-l", user] if user else []
-        words += ["-p", str(port)] if port else []
+    async def _run_ssh(self, program: str, host: str, user: str, port: int) -> SshSettings:
+        args = [program, "-v", "-G"]
+        args += ["-F", str(self._file)] if self._file else []
+        args += ["-l", user] if user else []
+        args += ["-p", str(port)] if port else []
         process = await asyncio.create_subprocess_exec(
-            *words,
+            *args,
             "--",
             host,
             stdin=asyncio.subprocess.DEVNULL,
@@ -141,11 +141,11 @@ class SshConfig:
             start_new_session=True,
         )
         try:
-            async with asyncio.timeout(_LIMIT):
+            async with asyncio.timeout(_TIMEOUT):
                 output, errors = await process.communicate()
         except TimeoutError as error:
             raise TimedOut(
-                f"{command_line('ssh -G', host)} did not answer within {_LIMIT:g} s.",
+                f"{command_line('ssh -G', host)} did not answer within {_TIMEOUT:g} s.",
                 hint="A Match exec in ~/.ssh/config may hang.",
             ) from error
         finally:
@@ -156,32 +156,32 @@ class SshConfig:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(1.0):
                         await process.communicate()
-        said = errors.decode("utf-8", "replace")
+        stderr = errors.decode("utf-8", "replace")
         if process.returncode:
-            raise self._broken(_complaint(said))
+            raise self._config_error(_error_line(stderr))
         return SshSettings(
-            _parsed(output.decode("utf-8", "replace")), self._origin(_APPLYING.findall(said)) or "ssh -G"
+            _parse_output(output.decode("utf-8", "replace")), self._origin(_APPLYING.findall(stderr)) or "ssh -G"
         )
 
     def _origin(self, applied: Sequence[tuple[str, str]]) -> str:
         """Names the most specific of the applied blocks (file, hosts): the first that is not for all hosts."""
         for file, host in applied:
             if host.strip() != "*":
-                return f"{self.short(file)}, Host {host.strip()}"
+                return f"{self.abbreviate(file)}, Host {host.strip()}"
         return ""
 
-    def short(self, path: str) -> str:
+    def abbreviate(self, path: str) -> str:
         """Writes a path with ``~`` for the home folder."""
         home = f"{self._home}{os.sep}"
         return f"~{os.sep}{path.removeprefix(home)}" if path.startswith(home) else path
 
-    def _broken(self, complaint: str) -> BrokenConfig:
+    def _config_error(self, reason: str) -> BrokenConfig:
         return BrokenConfig(
-            f"SSH's configuration cannot be used: {complaint}",
+            f"SSH's configuration cannot be used: {reason}",
             hint="Correct that line; ssh itself stumbles over it too."
             if self._program != ""
             else "Install ssh's own client (openssh-client), which knows every option, or correct that line.",
-            original=complaint,
+            original=reason,
         )
 
     async def _read(self, host: str, user: str, port: int) -> SshSettings:
@@ -190,8 +190,8 @@ class SshConfig:
         try:
             values, matched = read_config(file, local_user(), host, user, port)
         except (OSError, ValueError) as error:
-            raise self._broken(f"{self.short(str(file))}: {error}") from error
-        general = self.short(str(file)) if os.access(file, os.R_OK) else "the defaults of SSH"
+            raise self._config_error(f"{self.abbreviate(str(file))}: {error}") from error
+        general = self.abbreviate(str(file)) if os.access(file, os.R_OK) else "the defaults of SSH"
         return SshSettings(values, self._origin([(str(file), hosts) for hosts in matched]) or general)
 
 
@@ -203,15 +203,15 @@ def _ssh_home(home: Path) -> Path:
         return home
 
 
-def _nameless(settings: SshSettings, host: str) -> bool:
+def _is_host_independent(settings: SshSettings, host: str) -> bool:
     """Tells whether the host's name occurs in no option but the two that are its name, nor in a hash (``%C``)."""
     name = host.lower()
-    own = settings.one("hostname") == name
+    own = settings.get("hostname") == name
     rest = (text for key, texts in settings.values.items() if key not in ("host", "hostname") for text in texts)
     return own and not any(name in text.lower() or _HASH.search(text) for text in rest)
 
 
-def _parsed(output: str) -> dict[str, tuple[str, ...]]:
+def _parse_output(output: str) -> dict[str, tuple[str, ...]]:
     values: dict[str, tuple[str, ...]] = {}
     for line in output.splitlines():
         name, _, value = line.partition(" ")
@@ -219,7 +219,7 @@ def _parsed(output: str) -> dict[str, tuple[str, ...]]:
         if name == "controlpath":
             continue  # it mostly names the host, and does not matter here
         if name in ("userknownhostsfile", "globalknownhostsfile"):
-            values[name] = tuple(_words(value))
+            values[name] = tuple(_split_args(value))
         elif name in _LISTS:
             values[name] = (*values.get(name, ()), value)
         else:
@@ -227,14 +227,16 @@ def _parsed(output: str) -> dict[str, tuple[str, ...]]:
     return values
 
 
-def _words(text: str) -> Sequence[str]:
+def _split_args(text: str) -> Sequence[str]:
     """Splits words as OpenSSH does, with file names in ``"…"`` that contain blanks."""
     return [quoted or plain for quoted, plain in re.findall(r'"([^"]*)"|(\S+)', text)]
 
 
-def _complaint(said: str) -> str:
+def _error_line(stderr: str) -> str:
     """Returns the last line of ssh's output that is no debug line."""
-    lines = [line.strip() for line in said.splitlines() if line.strip() and not line.startswith(("debug", "OpenSSH_"))]
+    lines = [
+        line.strip() for line in stderr.splitlines() if line.strip() and not line.startswith(("debug", "OpenSSH_"))
+    ]
     return (lines[0] if lines else "ssh -G failed without a word").rstrip(".") + "."
 
 

@@ -21,25 +21,25 @@ def read_config(file: Path, local_user: str, host: str, user: str, port: int) ->
     ``library.load``. Raises ``OSError`` or ``ValueError``."""
     from asyncssh.config import SSHClientConfig
 
-    anything: Any = SSHClientConfig
-    reader = anything(None, False, False, False, local_user, user or (), host, port or ())
+    config_class: Any = SSHClientConfig
+    reader = config_class(None, False, False, False, local_user, user or (), host, port or ())
     written: Values = {}
     matched: list[str] = []
 
-    def handle(handler: Callable[..., None] | None, _: object, option: str, words: list[str]) -> None:
-        words[:] = kept = list(takewhile(lambda word: not word.startswith("#"), words))
-        if not kept:
+    def handle(handler: Callable[..., None] | None, _: object, option: str, args: list[str]) -> None:
+        args[:] = arguments = list(takewhile(lambda word: not word.startswith("#"), args))
+        if not arguments:
             raise ValueError(f"{option} has no value")
         if handler is None:
-            written.setdefault(option, tuple(kept))
-            words.clear()
+            written.setdefault(option, tuple(arguments))
+            args.clear()
             return
-        handler(reader, option, words)
+        handler(reader, option, args)
         if option == "Host" and reader._matching:
-            matched.append(" ".join(kept))
+            matched.append(" ".join(arguments))
 
-    known = reader._handlers | {name: (name, None) for name in _AS_WRITTEN}
-    reader._handlers = {name: (option, partial(handle, handler)) for name, (option, handler) in known.items()}
+    handlers = reader._handlers | {name: (name, None) for name in _AS_WRITTEN}
+    reader._handlers = {name: (option, partial(handle, handler)) for name, (option, handler) in handlers.items()}
     if os.access(file, os.R_OK):
         reader.parse(file)
     defaults = {
@@ -66,7 +66,7 @@ def _algorithms(values: Values) -> Values:
     """Spells out the lists that add to the default one (``+``, ``^``), take from it (``-``), or have patterns."""
     from asyncssh import encryption, kex, mac, public_key
 
-    found: Values = {}
+    expanded: Values = {}
     for name, default in (
         ("ciphers", encryption.get_default_encryption_algs()),
         ("macs", mac.get_default_mac_algs()),
@@ -74,9 +74,15 @@ def _algorithms(values: Values) -> Values:
         ("hostkeyalgorithms", public_key.get_default_certificate_algs() + public_key.get_default_public_key_algs()),
     ):
         if text := "".join(values.get(name, ())):
-            usual = [one.decode() for one in default]
+            default_names = [algorithm.decode() for algorithm in default]
             patterns = text.lstrip("+-^").split(",")
-            given = [match for pattern in patterns for match in fnmatch.filter(usual, pattern) or [pattern]]
-            lists = {"+": usual + given, "^": given + usual, "-": [one for one in usual if one not in given]}
-            found[name] = (",".join(dict.fromkeys(lists.get(text[0], given))),)
-    return found
+            configured = [
+                match for pattern in patterns for match in fnmatch.filter(default_names, pattern) or [pattern]
+            ]
+            lists = {
+                "+": default_names + configured,
+                "^": configured + default_names,
+                "-": [algorithm for algorithm in default_names if algorithm not in configured],
+            }
+            expanded[name] = (",".join(dict.fromkeys(lists.get(text[0], configured))),)
+    return expanded

@@ -15,18 +15,23 @@ from backends.engine.pool import CallPool
 from backends.errors import TimedOut
 
 #: Maximum of concurrent lookups: the resolver of a dead network blocks a thread for many seconds.
-_LOOKUPS = 16
+_MAX_LOOKUPS = 16
 #: Seconds until the next address is tried while the one before has not answered (RFC 8305, section 5).
 _STAGGER = 0.25
 
 #: Seconds after which a cut link is noticed: kernel probes cost us nothing, where SSH's own keepalives of 300
 #: connections would keep a core busy. ``TCP_USER_TIMEOUT`` applies to data under way, the probes to a quiet connection
 #: (tcp(7)).
-NOTICE = 9.0
-_PROBES = (("TCP_KEEPIDLE", 3), ("TCP_KEEPINTVL", 3), ("TCP_KEEPCNT", 2), ("TCP_USER_TIMEOUT", int(NOTICE * 1000)))
+DEAD_LINK_TIMEOUT = 9.0
+_PROBES = (
+    ("TCP_KEEPIDLE", 3),
+    ("TCP_KEEPINTVL", 3),
+    ("TCP_KEEPCNT", 2),
+    ("TCP_USER_TIMEOUT", int(DEAD_LINK_TIMEOUT * 1000)),
+)
 
 #: Offsets of ``tcpi_last_data_recv`` and ``tcpi_last_ack_recv`` in ``struct tcp_info`` (linux/tcp.h), in ms.
-_LAST_HEARD = struct.Struct("=52xII")
+_LAST_RECEIVED = struct.Struct("=52xII")
 #: Offset of ``tcpi_bytes_received`` in the same.
 _RECEIVED = struct.Struct("=128xQ")
 
@@ -37,7 +42,7 @@ class Lookups:
     """Resolver on daemon threads, so that one that hangs delays neither us nor the exit."""
 
     def __init__(self) -> None:
-        self._pool = CallPool(_LOOKUPS)
+        self._pool = CallPool(_MAX_LOOKUPS)
 
     async def find(self, host: str, port: int, family: int, limit: float) -> Sequence[Address]:
         """Looks up the addresses of a host. Raises ``socket.gaierror``, or ``TimeoutError``."""
@@ -93,19 +98,19 @@ make_socket = socket.socket
 
 
 async def _connect(address: Address) -> socket.socket:
-    family, kind, protocol, _, where = address
-    made = make_socket(family, kind, protocol)
+    family, kind, protocol, _, sockaddr = address
+    sock = make_socket(family, kind, protocol)
     try:
-        made.setblocking(False)
-        await asyncio.get_running_loop().sock_connect(made, where)
-        watch(made)
+        sock.setblocking(False)
+        await asyncio.get_running_loop().sock_connect(sock, sockaddr)
+        enable_keepalive(sock)
     except BaseException:
-        made.close()
+        sock.close()
         raise
-    return made
+    return sock
 
 
-def watch(connection: socket.socket) -> bool:
+def enable_keepalive(connection: socket.socket) -> bool:
     """Lets the kernel notice a cut link; returns whether it can."""
     with contextlib.suppress(OSError):
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -113,40 +118,40 @@ def watch(connection: socket.socket) -> bool:
         for option, value in _PROBES:
             if hasattr(socket, option):
                 connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
-    return kernel_watches()
+    return has_user_timeout()
 
 
-def kernel_watches() -> bool:
+def has_user_timeout() -> bool:
     """Tells whether this system can notice a cut link by itself, also with data under way."""
     return hasattr(socket, "TCP_USER_TIMEOUT")
 
 
-def silence(connection: socket.socket) -> float:
+def seconds_since_received(connection: socket.socket) -> float:
     """Returns the seconds since the last packet of the other side, acknowledgements included; 0 where this system does
     not tell. The probes make a quiet connection answer every 3 s. The kernel's own time limit starts anew with every
     write into a dead link, and would notice one written to just before its end twice as late."""
     if not hasattr(socket, "TCP_INFO"):
         return 0.0
     try:
-        said = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_HEARD.size)
-        data, answer = _LAST_HEARD.unpack(said)
-        return float(min(data, answer)) / 1000.0
+        tcp_info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_RECEIVED.size)
+        data, ack = _LAST_RECEIVED.unpack(tcp_info)
+        return float(min(data, ack)) / 1000.0
     except (OSError, struct.error):
         return 0.0
 
 
-def received(connection: socket.socket) -> int:
+def bytes_received(connection: socket.socket) -> int:
     """Returns the bytes received over a connection; 0 where this system does not tell."""
     if not hasattr(socket, "TCP_INFO"):
         return 0
     try:
-        said = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _RECEIVED.size)
-        return int(_RECEIVED.unpack(said)[0])
+        tcp_info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _RECEIVED.size)
+        return int(_RECEIVED.unpack(tcp_info)[0])
     except (OSError, struct.error):
         return 0
 
 
-_MOST_WORDS = 2048
+_MAX_STDERR_BYTES = 2048
 
 
 class Proxy:
@@ -155,8 +160,8 @@ class Proxy:
     def __init__(self, command: str) -> None:
         self._command = command
         self._process: asyncio.subprocess.Process | None = None
-        self._listening: asyncio.Task[None] | None = None
-        self.words = ""
+        self._stderr_task: asyncio.Task[None] | None = None
+        self.last_stderr = ""
         """Last line of its stderr."""
 
     async def start(self) -> socket.socket:
@@ -178,7 +183,9 @@ class Proxy:
             raise
         finally:
             theirs.close()
-        self._listening = asyncio.create_task(self._listen(self._process), name=f"proxy command {self._process.pid}")
+        self._stderr_task = asyncio.create_task(
+            self._read_stderr(self._process), name=f"proxy command {self._process.pid}"
+        )
         return ours
 
     def end(self) -> None:
@@ -190,25 +197,25 @@ class Proxy:
 
     async def finish(self) -> None:
         """Ends it, and waits until it has."""
-        if self._listening is None or self._process is None:
+        if self._stderr_task is None or self._process is None:
             return
         self.end()
-        done, _ = await asyncio.wait([self._listening], timeout=1.0)
+        done, _ = await asyncio.wait([self._stderr_task], timeout=1.0)
         if not done:
             with contextlib.suppress(OSError):
                 os.killpg(self._process.pid, signal.SIGKILL)
-            await self._listening
+            await self._stderr_task
 
-    async def settled(self) -> None:
+    async def wait_for_stderr(self) -> None:
         """Waits a moment for its last words, if it is ending."""
-        if self._listening is not None:
-            await asyncio.wait([self._listening], timeout=0.5)
+        if self._stderr_task is not None:
+            await asyncio.wait([self._stderr_task], timeout=0.5)
 
-    async def _listen(self, process: asyncio.subprocess.Process) -> None:
+    async def _read_stderr(self, process: asyncio.subprocess.Process) -> None:
         assert process.stderr is not None
-        said = b""
-        while data := await process.stderr.read(_MOST_WORDS):
-            said = (said + data)[-_MOST_WORDS:]
-            lines = said.decode("utf-8", "replace").strip().splitlines()
-            self.words = lines[-1].strip() if lines else ""
+        tail = b""
+        while data := await process.stderr.read(_MAX_STDERR_BYTES):
+            tail = (tail + data)[-_MAX_STDERR_BYTES:]
+            lines = tail.decode("utf-8", "replace").strip().splitlines()
+            self.last_stderr = lines[-1].strip() if lines else ""
         await process.wait()

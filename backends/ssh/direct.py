@@ -13,25 +13,33 @@ import zlib
 from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING
 
-from backends.engine.answers import PACKED_STREAM, Answer, head_of, is_packed, message_of, refusal, too_late
 from backends.engine.chunks import Chunked
 from backends.engine.counter import Counter
-from backends.errors import BadAnswer, Disconnected
+from backends.engine.responses import (
+    COMPRESSED_STREAM,
+    EngineResponse,
+    error_message,
+    is_compressed,
+    parse_head,
+    status_error,
+    timeout_error,
+)
+from backends.errors import BadResponse, Disconnected
 from backends.ssh.channels import ChannelSession, open_unix
 from backends.ssh.pool import SshLink
-from backends.state.feed.clock import SystemClock, within
+from backends.state.feed.clock import SystemClock, clock_timeout
 
 if TYPE_CHECKING:
     from asyncssh import SSHUNIXChannel
 
 #: Maximum of requests that one engine is asked at once.
-_AT_ONCE = 4
-_LONGEST_HEAD = 64 * 1024
-_PIECE = 1024 * 1024
+_MAX_CONCURRENT = 4
+_MAX_HEAD_BYTES = 64 * 1024
+_READ_SIZE = 1024 * 1024
 _BLANK_LINE = b"\r\n\r\n"
 
 
-class _Connection(ChannelSession):
+class _ChannelHttpConnection(ChannelSession):
     """HTTP connection on a channel. Its methods raise ``OSError`` where it ends early, ``ValueError`` where the answer
     is no HTTP."""
 
@@ -64,26 +72,28 @@ class _Connection(ChannelSession):
         if self._channel is not None:
             self._channel.close()
 
-    async def ask(self, request: bytes, counter: Counter) -> tuple[int, dict[str, str]]:
+    async def send(self, request: bytes, counter: Counter) -> tuple[int, dict[str, str]]:
         """Sends a request; returns status and headers of its answer."""
         if self._channel is None:
             raise ConnectionError("closed before the request")
         self.busy, data = True, b""
         self._channel.write(request)
         while _BLANK_LINE not in data:
-            if len(data) > _LONGEST_HEAD or not (more := await self._read(counter)):
+            if len(data) > _MAX_HEAD_BYTES or not (more := await self._read(counter)):
                 raise ConnectionError("no complete header")
             data += more
         head, _, self._rest = data.partition(_BLANK_LINE)
-        return head_of(head)
+        return parse_head(head)
 
-    async def body(self, headers: dict[str, str], take: Callable[[bytes], object], counter: Counter | None) -> None:
+    async def read_body(
+        self, headers: dict[str, str], on_data: Callable[[bytes], object], counter: Counter | None
+    ) -> None:
         """Reads the body to its end. The connection stays ``busy`` unless it can take another request."""
         chunks = Chunked() if headers.get("transfer-encoding", "").lower() == "chunked" else None
         left = int(headers["content-length"]) if chunks is None and "content-length" in headers else None
         data, self._rest = self._rest, b""
         while True:
-            take(chunks.feed(data) if chunks else data[:left])
+            on_data(chunks.feed(data) if chunks else data[:left])
             if left is not None:
                 left -= len(data)
             if chunks.ended if chunks else left is not None and left <= 0:
@@ -95,65 +105,65 @@ class _Connection(ChannelSession):
                     raise ConnectionError("no complete body")
                 return
 
-    async def whole(self, status: int, headers: dict[str, str], counter: Counter) -> Answer:
+    async def read_response(self, status: int, headers: dict[str, str], counter: Counter) -> EngineResponse:
         """Reads the rest of an answer. Raises the engine's refusal."""
         parts: list[bytes] = []
         if status not in (204, 304):
-            await self.body(headers, parts.append, counter)
+            await self.read_body(headers, parts.append, counter)
         body = b"".join(parts)
-        if is_packed(headers):
+        if is_compressed(headers):
             body = zlib.decompress(body, zlib.MAX_WBITS | 32)  # gzip or deflate
         if status >= 300:
-            raise refusal(status, message_of(body))
-        return Answer(status, body, headers.get("content-type", ""), headers.get("date", ""))
+            raise status_error(status, error_message(body))
+        return EngineResponse(status, body, headers.get("content-type", ""), headers.get("date", ""))
 
     async def _read(self, counter: Counter | None) -> bytes:
-        began = time.monotonic()
-        data = await self._reader.read(_PIECE)
+        started = time.monotonic()
+        data = await self._reader.read(_READ_SIZE)
         if counter is not None:
-            counter.arrived(began, len(data))
+            counter.arrived(started, len(data))
         return data
 
 
-class Direct:
+class DirectClient:
     """Connections to one socket of a machine, kept between requests."""
 
     def __init__(self, link: SshLink, path: str) -> None:
         self._link, self._path = link, path
-        self._idle: list[_Connection] = []
-        self._gate = asyncio.Semaphore(_AT_ONCE)
+        self._idle: list[_ChannelHttpConnection] = []
+        self._gate = asyncio.Semaphore(_MAX_CONCURRENT)
         self._closed = False
 
     async def probe(self) -> None:
         """Opens a connection, which the first request takes. Raises as ``open_unix`` does."""
-        self._keep(await self._open())
+        self._release(await self._open())
 
-    async def get(self, request: bytes, what: str, limit: float, counter: Counter) -> Answer:
+    async def get(self, request: bytes, what: str, limit: float, counter: Counter) -> EngineResponse:
         """Sends a request and reads its whole answer within ``limit`` seconds. Raises ``BackendError``."""
-        async with _limited(what, limit, counter), self._gate:
-            connection = await self._take()
+        async with _request_timeout(what, limit, counter), self._gate:
+            connection = await self._acquire()
             try:
-                return await connection.whole(*await connection.ask(request, counter), counter)
+                return await connection.read_response(*await connection.send(request, counter), counter)
             finally:
-                self._keep(connection)
+                self._release(connection)
 
     async def follow(
-        self, request: bytes, what: str, limit: float, counter: Counter, take: Callable[[bytes], object]
+        self, request: bytes, what: str, limit: float, counter: Counter, on_data: Callable[[bytes], object]
     ) -> asyncio.Task[None]:
         """Opens an endless answer, whose header must arrive within ``limit`` seconds; returns the task that gives its
         pieces to ``take``. Raises ``BackendError``."""
-        async with _limited(what, limit, counter):
-            connection = await self._take()
+        async with _request_timeout(what, limit, counter):
+            connection = await self._acquire()
             try:
-                status, headers = await connection.ask(request, counter)
+                status, headers = await connection.send(request, counter)
                 if status >= 300:
-                    await connection.whole(status, headers, counter)
-                if is_packed(headers):
-                    raise BadAnswer(PACKED_STREAM)
+                    await connection.read_response(status, headers, counter)
+                if is_compressed(headers):
+                    raise BadResponse(COMPRESSED_STREAM)
             except BaseException:
                 connection.close()
                 raise
-        reading = asyncio.create_task(connection.body(headers, take, None), name=what)
+        reading = asyncio.create_task(connection.read_body(headers, on_data, None), name=what)
         reading.add_done_callback(lambda _: connection.close())
         return reading
 
@@ -163,11 +173,11 @@ class Direct:
         while self._idle:
             self._idle.pop().close()
 
-    async def _take(self) -> _Connection:
+    async def _acquire(self) -> _ChannelHttpConnection:
         while self._idle:
             if not (connection := self._idle.pop()).ended:
                 return connection
-        if self._closed or not self._link.standing:
+        if self._closed or not self._link.is_connected:
             raise ConnectionError("no SSH connection")  # the transport brings it back, and has the reason
         opening = asyncio.create_task(self._open())
         try:
@@ -176,33 +186,33 @@ class Direct:
             opening.add_done_callback(_abandon)
             raise
 
-    async def _open(self) -> _Connection:
-        connection = _Connection()
+    async def _open(self) -> _ChannelHttpConnection:
+        connection = _ChannelHttpConnection()
         await open_unix(self._link, connection, self._path)
         return connection
 
-    def _keep(self, connection: _Connection) -> None:
+    def _release(self, connection: _ChannelHttpConnection) -> None:
         if connection.busy or self._closed:
             connection.close()
         else:
             self._idle.append(connection)
 
 
-def _abandon(opening: asyncio.Task[_Connection]) -> None:
+def _abandon(opening: asyncio.Task[_ChannelHttpConnection]) -> None:
     """Closes a channel that nobody waits for any more; cancelled halfway, it would stay open for ever."""
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()
 
 
 @contextlib.asynccontextmanager
-async def _limited(what: str, limit: float, counter: Counter) -> AsyncIterator[None]:
+async def _request_timeout(what: str, limit: float, counter: Counter) -> AsyncIterator[None]:
     """Limits the time, not counting that in which answers arrive, and puts errors into words."""
     import asyncssh
 
     try:
-        async with within(SystemClock(), limit, lambda: counter.arriving):
+        async with clock_timeout(SystemClock(), limit, lambda: counter.arriving):
             yield
     except TimeoutError as error:
-        raise too_late(what, limit, error) from error
+        raise timeout_error(what, limit, error) from error
     except (OSError, ValueError, zlib.error, asyncssh.ChannelOpenError) as error:
         raise Disconnected(f"The connection to the engine ended during {what}.", original=str(error)) from error

@@ -10,22 +10,31 @@ from __future__ import annotations
 import re
 
 from backends.engine.chunks import Chunked
-from backends.errors import BadAnswer
+from backends.errors import BadResponse
 from backends.ssh.sessions import Use
 
-_LONGEST_LINE = 16 * 1024
+_MAX_LINE_BYTES = 16 * 1024
 _FOLLOWS = re.compile(rb"(^|&)follow=(1|true)\b", re.IGNORECASE)
 _ONCE = re.compile(rb"(^|&)stream=(0|false)\b", re.IGNORECASE)
 #: Path endings of lasting requests: they end when the client or the work does.
-_LASTING = (b"/attach", b"/attach/ws", b"/session", b"/grpc", b"/build", b"/images/create", b"/images/load", b"/wait")
+_LONG_LIVED = (
+    b"/attach",
+    b"/attach/ws",
+    b"/session",
+    b"/grpc",
+    b"/build",
+    b"/images/create",
+    b"/images/load",
+    b"/wait",
+)
 
 
-def use_of(data: bytes) -> Use | None:
+def classify_request(data: bytes) -> Use | None:
     """Classifies the request that begins with ``data``; returns ``None`` until its first line is complete. Anything but
     a request may last."""
     line, end, _ = data.partition(b"\r\n")
     if not end:
-        return None if len(line) < _LONGEST_LINE and line[:1].isalpha() else Use.LONG
+        return None if len(line) < _MAX_LINE_BYTES and line[:1].isalpha() else Use.LONG
     parts = line.split(b" ")
     if len(parts) != 3 or not parts[2].startswith(b"HTTP/"):
         return Use.LONG
@@ -37,10 +46,10 @@ def use_of(data: bytes) -> Use | None:
     if path.endswith(b"/logs"):
         return Use.LONG if _FOLLOWS.search(query) else Use.SHORT
     hijacked = path.endswith(b"/start") and b"/exec/" in path
-    return Use.LONG if hijacked or path.endswith(_LASTING) else Use.SHORT
+    return Use.LONG if hijacked or path.endswith(_LONG_LIVED) else Use.SHORT
 
 
-_LONGEST_HEAD = 64 * 1024
+_MAX_HEAD_BYTES = 64 * 1024
 
 
 class Exchange:
@@ -67,15 +76,15 @@ class Exchange:
             self._head = (self._head + data).lstrip(b"\r\n")
             head, end, data = self._head.partition(b"\r\n\r\n")
             if not end:
-                self._raw = len(self._head) > _LONGEST_HEAD
+                self._raw = len(self._head) > _MAX_HEAD_BYTES
                 return False
             self._head = b""
-            if not self._begins(head):
+            if not self._parse_head(head):
                 self._raw = True
                 return False
         return self._body(data)
 
-    def _begins(self, head: bytes) -> bool:
+    def _parse_head(self, head: bytes) -> bool:
         """Parses the head of an answer; returns whether its end can be known."""
         lines = head.split(b"\r\n")
         status = lines[0].split(b" ", 2)
@@ -98,7 +107,7 @@ class Exchange:
         if self._chunks is not None:
             try:
                 self._chunks.feed(data)
-            except BadAnswer:
+            except BadResponse:
                 self._raw = True
                 return False
             self._tail = (self._tail + data)[-4:]

@@ -28,16 +28,16 @@ from typing import TYPE_CHECKING, Any
 from backends import own_container
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
 from backends.quoting import command_line
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHKey
 
 
 _KRL = b"SSHKRL\n\0"
-_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
-_MOST_KNOWN_AS = 5
-_READABLE = (
+_BOMS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+_MAX_KNOWN_AS = 5
+_UNREADABLE_HINT = (
     "Make that file readable, or name another one: UserKnownHostsFile and GlobalKnownHostsFile in ssh_config(5)."
 )
 
@@ -66,16 +66,16 @@ class Trust:
     own: tuple[tuple[HostKeyEntry, SSHKey | None], ...]
     unread: tuple[str, ...] = ()
 
-    def algorithms(self, wanted: Sequence[str]) -> list[str]:
+    def algorithms(self, configured: Sequence[str]) -> list[str]:
         """Returns the host key algorithms to offer. Known types come first, so that a host with several keys shows the
         known one; the others follow, so that a changed type is seen as a change and not as a failure."""
         from asyncssh.public_key import get_default_certificate_algs, get_default_public_key_algs
 
         certificates = [name.decode() for name in get_default_certificate_algs()]
         plain = [name.decode() for name in get_default_public_key_algs()]
-        if wanted:
-            certificates = [name for name in wanted if name in certificates]
-            plain = [name for name in wanted if name in plain]
+        if configured:
+            certificates = [name for name in configured if name in certificates]
+            plain = [name for name in configured if name in plain]
         known = [name.decode() for key in self.keys for name in key.sig_algorithms]
         first = [name for name in plain if name in known]
         ordered = [*first, *(name for name in plain if name not in known)]
@@ -91,7 +91,7 @@ class _File:
         self._hashed: list[tuple[Callable[[bytes], bool], HostKeyEntry]] = []
         self._others: list[HostKeyEntry] = []
         for entry in self.entries:
-            if entry.names.startswith("|") and (parts := _hashed(entry.names)):
+            if entry.names.startswith("|") and (parts := _split_hash(entry.names)):
                 self._hashed.append((_hash_test(*parts), entry))
             elif entry.names.startswith("|") or _WILD.search(entry.names):
                 self._others.append(entry)
@@ -102,7 +102,7 @@ class _File:
     def candidates(self, host: str) -> list[HostKeyEntry]:
         """Returns all lines that may concern a host, in their order."""
         name = host.lower().encode()
-        hashed = [entry for fits, entry in self._hashed if fits(name)]
+        hashed = [entry for is_match, entry in self._hashed if is_match(name)]
         return sorted([*self._plain.get(host.lower(), ()), *hashed, *self._others], key=lambda entry: entry.line)
 
 
@@ -112,7 +112,7 @@ class KnownHosts:
     def __init__(self) -> None:
         self._files: dict[str, tuple[tuple[int, int], _File]] = {}
 
-    def trust(self, target: Target) -> Trust:
+    def trust(self, target: SshTarget) -> Trust:
         """Returns the known keys of a target. Raises ``HostKeyRefused`` where the revoked keys are unknown, as OpenSSH
         refuses every host then, and ``Unreachable`` for an unknown host if a file cannot be read."""
         keys: list[SSHKey] = []
@@ -122,9 +122,9 @@ class KnownHosts:
         unread: dict[str, None] = {}
         for name in dict.fromkeys((target.key_name, target.host_key_alias or target.host)):
             for entry in self._matching(target, name, unread):
-                key = _key(entry.key)
-                if entry.marker == "revoked" and key is None and not _foreign(entry.key):
-                    raise _unreadable(f"Line {entry.line} of {entry.file} revokes a key", f"no key of {name}")
+                key = _parse_key(entry.key)
+                if entry.marker == "revoked" and key is None and not _is_unsupported_type(entry.key):
+                    raise _unreadable_error(f"Line {entry.line} of {entry.file} revokes a key", f"no key of {name}")
                 if not entry.marker and name == target.key_name:
                     own.append((entry, key))
                 if key is not None:
@@ -133,25 +133,27 @@ class KnownHosts:
                 break
         else:
             if unread:  # no connection is made, as no key could be trusted; another name of the machine may do
-                raise Unreachable(_unchecked(target, unread), hint=_READABLE)
+                raise Unreachable(_cannot_verify_message(target, unread), hint=_UNREADABLE_HINT)
         return Trust(tuple(keys), tuple(authorities), tuple(revoked), tuple(own), tuple(unread))
 
-    def refusal(self, target: Target, trust: Trust, shown: SSHKey, original: str = "") -> HostKeyRefused:
+    def rejection_error(
+        self, target: SshTarget, trust: Trust, server_key: SSHKey, original: str = ""
+    ) -> HostKeyRefused:
         """Returns the error for an untrusted key: revoked, changed or unknown."""
-        told: dict[str, Any] = {
+        details: dict[str, Any] = {
             "original": original,
-            "fingerprint": shown.get_fingerprint(),
-            "algorithm": shown.get_algorithm(),
+            "fingerprint": server_key.get_fingerprint(),
+            "algorithm": server_key.get_algorithm(),
             "files": (*target.known_hosts, *target.system_known_hosts),
         }
-        if shown in trust.revoked:
+        if server_key in trust.revoked:
             return HostKeyRevoked(
                 f"The host key that {target.key_name} shows is marked as revoked.",
                 hint="The key may be stolen. Do not use that machine before asking whoever revoked it.",
-                **told,
+                **details,
             )
-        known_as = self._known_as(target, shown)
-        same_type = [found for found in trust.own if found[1] and found[1].algorithm == shown.algorithm]
+        known_as = self._known_as(target, server_key)
+        same_type = [pair for pair in trust.own if pair[1] and pair[1].algorithm == server_key.algorithm]
         for entry, key in same_type or trust.own:
             what = f"The host key of {target.key_name} has changed"
             if key is None:
@@ -165,24 +167,24 @@ class KnownHosts:
                 file=entry.file,
                 line=entry.line,
                 known_as=known_as,
-                **told,
+                **details,
             )
         if trust.unread:
             return HostKeyRefused(
-                _unchecked(target, trust.unread),
-                hint=_READABLE,
-                **told,
+                _cannot_verify_message(target, trust.unread),
+                hint=_UNREADABLE_HINT,
+                **details,
             )
         return HostKeyUnknown(
-            f"The host key of {target.key_name} is not known here: {told['fingerprint']}.",
+            f"The host key of {target.key_name} is not known here: {details['fingerprint']}.",
             hint=own_container.hint(own_container.Part.SSH)
             or "Compare it on the machine itself: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub",
-            key=shown.export_public_key("openssh").decode().strip(),
+            key=server_key.export_public_key("openssh").decode().strip(),
             known_as=known_as,
-            **told,
+            **details,
         )
 
-    def _matching(self, target: Target, name: str, unread: dict[str, None]) -> Iterator[HostKeyEntry]:
+    def _matching(self, target: SshTarget, name: str, unread: dict[str, None]) -> Iterator[HostKeyEntry]:
         for path in (*target.known_hosts, *target.system_known_hosts):
             try:
                 entries = self._file(path).candidates(name)
@@ -190,20 +192,20 @@ class KnownHosts:
                 unread[f"{path}: {(error.strerror or str(error)).lower()}"] = None
                 continue
             for entry in entries:
-                if matches(entry.names, name) or (entry.marker == "revoked" and broken(entry.names)):
+                if matches(entry.names, name) or (entry.marker == "revoked" and is_malformed_hash(entry.names)):
                     yield entry
 
-    def _known_as(self, target: Target, shown: SSHKey) -> tuple[str, ...]:
+    def _known_as(self, target: SshTarget, server_key: SSHKey) -> tuple[str, ...]:
         """Finds other hosts with the same key, as far as their names are not hashed."""
-        data = shown.export_public_key("openssh").decode().split()[1]
-        found: dict[str, None] = {}
+        data = server_key.export_public_key("openssh").decode().split()[1]
+        other_names: dict[str, None] = {}
         for path in (*target.known_hosts, *target.system_known_hosts):
             with contextlib.suppress(OSError):
                 for entry in self._file(path).entries:
                     if not entry.marker and data in entry.key and not matches(entry.names, target.key_name):
                         name = "a hashed name" if entry.names.startswith("|") else entry.names
-                        found[f"{name} ({path} line {entry.line})"] = None
-        return tuple(found)[:_MOST_KNOWN_AS]
+                        other_names[f"{name} ({path} line {entry.line})"] = None
+        return tuple(other_names)[:_MAX_KNOWN_AS]
 
     def _file(self, path: str) -> _File:
         """Reads the lines of a file; none if it does not exist, as for OpenSSH. Raises ``OSError`` for an unreadable
@@ -215,24 +217,24 @@ class KnownHosts:
         if not stat.S_ISREG(status.st_mode) and not stat.S_ISDIR(status.st_mode):
             return _File()  # /dev/null
         stamp = (status.st_mtime_ns, status.st_size)
-        found = self._files.get(path)
-        if found is None or found[0] != stamp:
+        cached = self._files.get(path)
+        if cached is None or cached[0] != stamp:
             with open(path, "rb") as file:
-                found = self._files[path] = (stamp, _File(_entries(path, file.read())))
-        return found[1]
+                cached = self._files[path] = (stamp, _File(_entries(path, file.read())))
+        return cached[1]
 
 
-def remember(target: Target, key: str) -> str:
+def remember(target: SshTarget, key: str) -> str:
     """Appends a host key, a line like ``ssh-ed25519 AAAA…``, to the user's known_hosts, where ssh will find it too.
     Returns the file. Raises ``Unreachable`` where it cannot be written."""
     name = target.key_name
     if not target.known_hosts:
         raise Unreachable("The key cannot be remembered: SSH's configuration names no known_hosts file of yours.")
     path = target.known_hosts[0]
-    words = key.split()
-    if len(words) < 2 or any(c.isspace() or c in ",*?!|#@" for c in name):
+    fields = key.split()
+    if len(fields) < 2 or any(c.isspace() or c in ",*?!|#@" for c in name):
         raise Unreachable(f"{name!r} cannot be written into {path}.")
-    line = f"{hashed(name) if target.hash_known_hosts else name} {words[0]} {words[1]}\n"
+    line = f"{hash_name(name) if target.hash_known_hosts else name} {fields[0]} {fields[1]}\n"
     try:
         folder = os.path.dirname(path)
         if folder and not os.path.isdir(folder):
@@ -254,7 +256,7 @@ def remember(target: Target, key: str) -> str:
     return path
 
 
-def hashed(name: str) -> str:
+def hash_name(name: str) -> str:
     """Hashes a host name as ``HashKnownHosts`` does: ``|1|salt|HMAC-SHA1``."""
     salt = os.urandom(20)
     digest = hmac.new(salt, name.lower().encode(), hashlib.sha1).digest()
@@ -262,9 +264,9 @@ def hashed(name: str) -> str:
 
 
 def _entries(path: str, data: bytes) -> Iterator[HostKeyEntry]:
-    for number, words in _lines(data):
-        markers = [word.lower() for word in itertools.takewhile(lambda word: word.startswith("@"), words)]
-        names, *key = words[len(markers) :] or [""]
+    for number, fields in _lines(data):
+        markers = [word.lower() for word in itertools.takewhile(lambda word: word.startswith("@"), fields)]
+        names, *key = fields[len(markers) :] or [""]
         marker = "revoked" if "@revoked" in markers else " ".join(markers).removeprefix("@")
         yield HostKeyEntry(path, number, marker, names, " ".join(key[:2]))
 
@@ -272,15 +274,15 @@ def _entries(path: str, data: bytes) -> Iterator[HostKeyEntry]:
 def _lines(data: bytes) -> Iterator[tuple[int, list[str]]]:
     """Yields number and words of each line with an entry. Editors leave byte-order marks, any line end and comments in
     any encoding; a power cut leaves zeros, and UTF-16 has one beside each letter."""
-    for mark in _MARKS:
+    for mark in _BOMS:
         data = data.removeprefix(mark)
     for number, line in enumerate(data.replace(b"\0", b"").splitlines(), 1):
-        words = line.decode("utf-8", "replace").split()
-        if words and not words[0].startswith("#"):
-            yield number, words
+        fields = line.decode("utf-8", "replace").split()
+        if fields and not fields[0].startswith("#"):
+            yield number, fields
 
 
-def _key(text: str) -> SSHKey | None:
+def _parse_key(text: str) -> SSHKey | None:
     """Parses the key of ``type base64``; returns ``None`` for a damaged one, or a type that asyncssh does not know."""
     import asyncssh
 
@@ -291,7 +293,7 @@ def _key(text: str) -> SSHKey | None:
     return None
 
 
-def _foreign(text: str) -> bool:
+def _is_unsupported_type(text: str) -> bool:
     """Tells whether it is a complete key of a type that asyncssh does not know: no host can show it here."""
     from asyncssh.public_key import get_certificate_algs, get_public_key_algs
 
@@ -304,18 +306,18 @@ def _foreign(text: str) -> bool:
     return not known and blob.startswith(len(name).to_bytes(4, "big") + name)
 
 
-def _unchecked(target: Target, unread: Iterable[str]) -> str:
+def _cannot_verify_message(target: SshTarget, unread: Iterable[str]) -> str:
     return f"Whether {target.key_name} shows its known key cannot be checked: {', '.join(unread)}."
 
 
-def _unreadable(what: str, nobody: str) -> HostKeyRefused:
+def _unreadable_error(what: str, affected: str) -> HostKeyRefused:
     return HostKeyRefused(
-        f"{what} that cannot be read, so that {nobody} is trusted.",
+        f"{what} that cannot be read, so that {affected} is trusted.",
         hint="Correct that line: the type of the key, a blank, and its base64 text.",
     )
 
 
-def _revoked(target: Target) -> Iterator[SSHKey]:
+def _revoked(target: SshTarget) -> Iterator[SSHKey]:
     for path in target.revoked_keys:
         try:
             with open(path, "rb") as file:
@@ -331,13 +333,13 @@ def _revoked(target: Target) -> Iterator[SSHKey]:
                 f"The list of revoked host keys {path} is a KRL, which cannot be read here.",
                 hint="A text file with one public key a line can; see RevokedHostKeys in ssh_config(5).",
             )
-        for number, words in _lines(data):
-            text = " ".join(words[:2])
-            key = _key(text)
+        for number, fields in _lines(data):
+            text = " ".join(fields[:2])
+            key = _parse_key(text)
             if key is not None:
                 yield key
-            elif not _foreign(text):
-                raise _unreadable(f"Line {number} of {path} revokes a key", "no host")
+            elif not _is_unsupported_type(text):
+                raise _unreadable_error(f"Line {number} of {path} revokes a key", "no host")
 
 
 _WILD = re.compile(r"[*?!]")
@@ -350,14 +352,14 @@ def matches(names: str, host: str) -> bool:
         return _hash_matches(names, host)
     if not _WILD.search(names):
         return host in names.lower().split(",")
-    found = False
+    matched = False
     for pattern in names.split(","):
         negated = pattern.startswith("!")
         if _pattern(pattern[1:] if negated else pattern).fullmatch(host):
             if negated:
                 return False
-            found = True
-    return found
+            matched = True
+    return matched
 
 
 @functools.lru_cache(maxsize=4096)
@@ -366,13 +368,13 @@ def _pattern(text: str) -> re.Pattern[str]:
     return re.compile("".join(parts.get(character, re.escape(character)) for character in text.lower()))
 
 
-def broken(names: str) -> bool:
+def is_malformed_hash(names: str) -> bool:
     """Tells whether it is a hashed name that cannot be read, and so may be any."""
-    return names.startswith("|") and _hashed(names) is None
+    return names.startswith("|") and _split_hash(names) is None
 
 
 def _hash_matches(names: str, host: str) -> bool:
-    hashed = _hashed(names)
+    hashed = _split_hash(names)
     return hashed is not None and _hash_test(*hashed)(host.encode())
 
 
@@ -380,15 +382,15 @@ def _hash_test(salt: bytes, digest: bytes) -> Callable[[bytes], bool]:
     """Returns a test for the name behind a hash, with the salt taken in once for all names."""
     salted = hmac.new(salt, digestmod=hashlib.sha1)
 
-    def fits(name: bytes) -> bool:
-        made = salted.copy()
-        made.update(name)
-        return made.digest() == digest
+    def is_match(name: bytes) -> bool:
+        mac = salted.copy()
+        mac.update(name)
+        return mac.digest() == digest
 
-    return fits
+    return is_match
 
 
-def _hashed(names: str) -> tuple[bytes, bytes] | None:
+def _split_hash(names: str) -> tuple[bytes, bytes] | None:
     """Splits ``|1|salt|digest`` into (salt, digest)."""
     parts = names.split("|")
     if len(parts) != 4 or parts[1] != "1":

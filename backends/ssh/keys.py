@@ -19,14 +19,14 @@ from typing import TYPE_CHECKING
 
 from backends import quoting
 from backends.ssh.questions import Answers, Question, QuestionKind
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHCertificate, SSHKey, SSHKeyPair
 
 _MAGIC = b"openssh-key-v1\0"
 #: Maximum size of a key file: a private key is some kilobytes.
-_BIGGEST = 256 * 1024
+_MAX_KEY_BYTES = 256 * 1024
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class Identity:
     certificates: tuple[SSHCertificate, ...]
     encrypted: bool
     data: bytes
-    barred: str = ""
+    skip_reason: str = ""
 
 
 class KeyRing:
@@ -53,18 +53,18 @@ class KeyRing:
         self._unlocked: dict[tuple[str, bytes], SSHKey] = {}
         self._locks: dict[str, asyncio.Lock] = {}
 
-    async def identities(self, target: Target) -> list[Identity]:
+    async def identities(self, target: SshTarget) -> list[Identity]:
         """Returns the existing key files of a target, in order, each with its certificates."""
-        found = [await self._identity(path) for path in dict.fromkeys(target.keys)]
+        loaded = [await self._identity(path) for path in dict.fromkeys(target.keys)]
         extra = [await self._identity(path) for path in target.certificates]
         certificates = [c for identity in extra if identity for c in identity.certificates]
-        made = []
-        for identity in found:
+        identities = []
+        for identity in loaded:
             if identity is None:
                 continue
-            fitting = [c for c in certificates if identity.public and c.key.public_data == identity.public.public_data]
-            made.append(_with_certificates(identity, fitting))
-        return made
+            matching = [c for c in certificates if identity.public and c.key.public_data == identity.public.public_data]
+            identities.append(_with_certificates(identity, matching))
+        return identities
 
     def unlocked(self, identity: Identity) -> SSHKey | None:
         """Returns the private key, if no passphrase is needed any more."""
@@ -74,7 +74,7 @@ class KeyRing:
         """Tells whether the user declined to give its passphrase."""
         return self._answers.declined((QuestionKind.PASSPHRASE, identity.path))
 
-    async def unlock(self, identity: Identity, target: Target) -> SSHKey | None:
+    async def unlock(self, identity: Identity, target: SshTarget) -> SSHKey | None:
         """Returns the private key, after asking for the passphrase until it is right; ``None`` if the user declines."""
         async with self._locks.setdefault(identity.path, asyncio.Lock()):
             problem = ""
@@ -91,7 +91,7 @@ class KeyRing:
                 passphrase = await self._answers.get(question)
                 if passphrase is None:
                     return None
-                key = await asyncio.to_thread(_decrypted, identity.data, passphrase)
+                key = await asyncio.to_thread(_decrypt, identity.data, passphrase)
                 if key is None:
                     self._answers.drop(question.key)
                     problem = "This passphrase does not open the key."
@@ -107,19 +107,19 @@ class KeyRing:
             return None
         except OSError:
             stamp = (0, 0)
-        found = self._read.get(path)
-        if found is None or found[0] != stamp:
-            found = self._read[path] = (stamp, await asyncio.to_thread(_identity, path))
-        return found[1]
+        cached = self._read.get(path)
+        if cached is None or cached[0] != stamp:
+            cached = self._read[path] = (stamp, await asyncio.to_thread(_load_identity, path))
+        return cached[1]
 
 
-def _identity(path: str) -> Identity | None:
+def _load_identity(path: str) -> Identity | None:
     import asyncssh
 
     try:
         with open(path, "rb") as file:
             status = os.fstat(file.fileno())
-            data = file.read(_BIGGEST)
+            data = file.read(_MAX_KEY_BYTES)
     except OSError as error:
         return Identity(path, None, None, (), False, b"", f"The key {path} cannot be read: {error.strerror}")
     private = public = None
@@ -136,11 +136,11 @@ def _identity(path: str) -> Identity | None:
         public = _public(path, data) or (certificates[0].key if certificates else None)
     if private is None and not encrypted and public is None and not certificates:
         return None
-    barred = _exposed(path, status) if private is not None or encrypted else ""
-    return Identity(path, public, private, certificates, encrypted, data, barred)
+    skip_reason = _permissions_warning(path, status) if private is not None or encrypted else ""
+    return Identity(path, public, private, certificates, encrypted, data, skip_reason)
 
 
-def _exposed(path: str, status: os.stat_result) -> str:
+def _permissions_warning(path: str, status: os.stat_result) -> str:
     """Returns a warning if others may access our key, as ``sshkey_perm_ok`` of OpenSSH; other owners' files pass."""
     if status.st_uid != os.getuid() or not status.st_mode & 0o077:
         return ""
@@ -211,7 +211,7 @@ def _string(data: bytes) -> tuple[bytes, bytes]:
     return data[4 : 4 + length], data[4 + length :]
 
 
-def _decrypted(data: bytes, passphrase: str) -> SSHKey | None:
+def _decrypt(data: bytes, passphrase: str) -> SSHKey | None:
     """Decrypts a key. Takes some tenths of a second: the key derivation is slow on purpose."""
     import asyncssh
 
@@ -221,9 +221,9 @@ def _decrypted(data: bytes, passphrase: str) -> SSHKey | None:
         return None
 
 
-def _with_certificates(identity: Identity, more: Sequence[SSHCertificate]) -> Identity:
+def _with_certificates(identity: Identity, extra: Sequence[SSHCertificate]) -> Identity:
     own = [c for c in identity.certificates if not identity.public or c.key.public_data == identity.public.public_data]
-    certificates = {c.public_data: c for c in (*more, *own)}
+    certificates = {c.public_data: c for c in (*extra, *own)}
     return replace(identity, certificates=tuple(certificates.values()))
 
 
@@ -240,7 +240,7 @@ def offer(public: SSHKey, certificate: SSHCertificate | None, sign: Sign) -> SSH
 def _pair_class() -> Callable[[SSHKey, SSHCertificate | None, Sign], SSHKeyPair]:
     import asyncssh
 
-    class LatePair(asyncssh.SSHKeyPair):
+    class DeferredKeyPair(asyncssh.SSHKeyPair):
         """Key pair with ``sign_async``, which asyncssh awaits where it exists."""
 
         _key_type = "local"
@@ -255,4 +255,4 @@ def _pair_class() -> Callable[[SSHKey, SSHCertificate | None, Sign], SSHKeyPair]
         async def sign_async(self, data: bytes) -> bytes:
             return await self._sign(data, self.sig_algorithm)
 
-    return LatePair
+    return DeferredKeyPair

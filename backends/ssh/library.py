@@ -12,14 +12,14 @@ from typing import Any
 async def load() -> None:
     """Imports asyncssh on a thread, so that the screen goes on meanwhile. Afterwards functions import it themselves at
     no cost; at the head of a module it may only be imported under ``TYPE_CHECKING``."""
-    if not _importing().done():
-        await asyncio.shield(asyncio.wrap_future(_importing()))
-    _importing().result()  # raises its error, also for those who did not wait
-    quiet()
+    if not _import_future().done():
+        await asyncio.shield(asyncio.wrap_future(_import_future()))
+    _import_future().result()  # raises its error, also for those who did not wait
+    silence_loggers()
 
 
 @functools.cache
-def _importing() -> Future[None]:
+def _import_future() -> Future[None]:
     """One import for all who wait. ``sys.modules`` does not tell its end: a module is there from its first line on."""
     return ThreadPoolExecutor(1).submit(_import_and_patch)
 
@@ -36,15 +36,15 @@ def _import_and_patch() -> None:
 
     send = SSHConnection.send_packet
 
-    def send_packet(self: SSHConnection, pkttype: int, *args: bytes, **more: Any) -> None:
+    def send_packet(self: SSHConnection, pkttype: int, *args: bytes, **kwargs: Any) -> None:
         if pkttype != MSG_IGNORE or "cbc" in self.get_extra_info("send_cipher", "cbc"):
-            send(self, pkttype, *args, **more)
+            send(self, pkttype, *args, **kwargs)
 
     SSHConnection.send_packet = send_packet  # type: ignore[method-assign]
     SSHPacketLogger.log_sent_packet = SSHPacketLogger.log_received_packet = lambda *_, **__: None  # type: ignore[method-assign]
 
 
-def quiet() -> None:
+def silence_loggers() -> None:
     """Keeps asyncssh and asyncio from writing to the terminal if logging is not configured.
 
     At the end of a cut connection asyncio logs ``socket.send() raised exception.``; without any handler Python writes

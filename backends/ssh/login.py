@@ -14,15 +14,15 @@ from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING
 
 from backends.ssh.keys import KeyRing
-from backends.ssh.offers import Offers, Record, Wanted
+from backends.ssh.offers import InputRequired, KeyOffers, LoginRecord
 from backends.ssh.questions import Answers, Question, QuestionKind
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection, SSHKey, SSHKeyPair
 
 #: Seconds that a prompt of the server is waited for while the connection is open (LoginGraceTime is 120).
-PROMPT_LIMIT = 90.0
+PROMPT_TIMEOUT = 90.0
 
 #: Words in prompts for one-time codes, which are never kept: ``One-time password (OATH) for ops:``.
 _CODE = re.compile(r"one.?time|otp|oath|token|code|verif", re.IGNORECASE)
@@ -34,31 +34,31 @@ class Login:
     """Replaces ``asyncssh.SSHClient``: asyncssh calls its methods without looking at its class."""
 
     def __init__(
-        self, target: Target, answers: Answers, ring: KeyRing, pause: Pause, begins: Callable[[], None]
+        self, target: SshTarget, answers: Answers, keyring: KeyRing, pause: Pause, on_start: Callable[[], None]
     ) -> None:
         """``pause`` stops the clock of the attempt while the user types; ``begins`` is called when the server starts
         the login."""
         self._target, self._answers = target, answers
-        self._pause, self._begins = pause, begins
+        self._pause, self._on_start = pause, on_start
         self._connection: SSHClientConnection | None = None
-        self._keys_given = False
+        self._keys_offered = False
         self._password_tried = False
         self._password_sent = False
-        self._begun = False
-        self._asking: asyncio.Future[str | None] | None = None
-        self.pending: Wanted | None = None
+        self._kbdint_tried = False
+        self._prompt_future: asyncio.Future[str | None] | None = None
+        self.pending: InputRequired | None = None
         """Question that was open when the connection ended; the next attempt takes it over and sets it to ``None``."""
-        self.shown: SSHKey | None = None
+        self.untrusted_key: SSHKey | None = None
         """Host key that was not trusted."""
         self.server = ""
         """Software version of the server with that key."""
-        self.ended: Callable[[], None] | None = None
+        self.on_end: Callable[[], None] | None = None
         """Called when the connection has ended, even if it was never established."""
-        self.lost: Callable[[Exception | None], None] | None = None
+        self.on_lost: Callable[[Exception | None], None] | None = None
         self.phase = "greeting"
         """``greeting`` until the server starts the login, then ``login``, then ``open``."""
-        self.record = Record()
-        self._offers = Offers(target, ring, self.record)
+        self.record = LoginRecord()
+        self._offers = KeyOffers(target, keyring, self.record)
         self.offered: dict[str, None] = {}
         """Login methods that the server accepts, as far as known."""
 
@@ -70,17 +70,17 @@ class Login:
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Notes that the connection has ended."""
-        if self.ended is not None:
-            self.ended()
-        if self.lost is not None:
-            self.lost(exc)
+        if self.on_end is not None:
+            self.on_end()
+        if self.on_lost is not None:
+            self.on_lost(exc)
 
     def debug_msg_received(self, msg: str, lang: str, always_display: bool) -> None:
         """Ignores debug messages."""
 
     def validate_host_public_key(self, host: str, addr: str, port: int, key: SSHKey) -> bool:
         """Called for untrusted keys. A plain function on purpose: a coroutine would be true, and every key accepted."""
-        self.shown = key
+        self.untrusted_key = key
         if self._connection is not None:
             self.server = str(self._connection.get_extra_info("server_version") or "")
         return False
@@ -103,15 +103,15 @@ class Login:
 
     async def public_key_auth_requested(self) -> list[SSHKeyPair] | None:
         """Returns all key pairs at once, the agent's first; ``None`` when they have been tried."""
-        self._method("publickey")
-        if self._keys_given or "publickey" not in self._target.methods:
+        self._record_method("publickey")
+        if self._keys_offered or "publickey" not in self._target.methods:
             return None
-        self._keys_given = True
+        self._keys_offered = True
         return await self._offers.pairs() or None
 
     async def password_auth_requested(self) -> str | None:
         """Returns the password, once: a refused one is not sent again."""
-        self._method("password")
+        self._record_method("password")
         if "password" not in self._target.methods:
             return None
         password = await self._password("")
@@ -131,11 +131,11 @@ class Login:
 
     def kbdint_auth_requested(self) -> str | None:
         """Returns ``""`` to try keyboard-interactive, ``None`` to skip it."""
-        self._method("keyboard-interactive")
-        if "keyboard-interactive" not in self._target.methods or self._begun:
+        self._record_method("keyboard-interactive")
+        if "keyboard-interactive" not in self._target.methods or self._kbdint_tried:
             return None
         # Once only: a server without anything to prompt for refuses at once, and counts each attempt as a failed login.
-        self._begun = True
+        self._kbdint_tried = True
         return ""
 
     async def kbdint_challenge_received(
@@ -161,11 +161,11 @@ class Login:
     def close(self) -> None:
         """Closes the agent, and withdraws an open question in ``pending`` that no attempt took over."""
         self._connection = None
-        if self._asking is not None and self.pending is not None:
-            self._asking.cancel()
+        if self._prompt_future is not None and self.pending is not None:
+            self._prompt_future.cancel()
         self._offers.close()
 
-    def refused(self) -> None:
+    def on_rejected(self) -> None:
         """Forgets the password that was sent, since the server has refused."""
         if self._password_tried:
             self._answers.drop((QuestionKind.PASSWORD, str(self._target)))
@@ -186,9 +186,9 @@ class Login:
         if self._target.batch or self._answers.declined(question.key):
             self.record.withheld.append(f"The password of {self._target} was not given.")
             return None
-        password = self._answers.known(question.key)
+        password = self._answers.cached(question.key)
         if password is None:
-            raise Wanted(f"the password of {self._target}", lambda: self._answers.get(question))
+            raise InputRequired(f"the password of {self._target}", lambda: self._answers.get(question))
         self._password_tried = True
         self.record.used = "password"
         self.record.tried.append("password")
@@ -208,23 +208,23 @@ class Login:
         if self._target.batch or self._answers.declined(question.key):
             self.record.withheld.append(f"What {self._target} asks for was not given.")
             return None
-        asking = asyncio.ensure_future(self._answers.get(question))
+        answer_future = asyncio.ensure_future(self._answers.get(question))
         # If the server hangs up meanwhile, the question goes on without a connection, and the next one has the answer.
-        self.pending = Wanted(f"what {self._target} asks for", lambda: asking)
-        self._asking = asking
+        self.pending = InputRequired(f"what {self._target} asks for", lambda: answer_future)
+        self._prompt_future = answer_future
         async with self._pause():
-            await asyncio.wait([asking], timeout=PROMPT_LIMIT)
-        if not asking.done():
+            await asyncio.wait([answer_future], timeout=PROMPT_TIMEOUT)
+        if not answer_future.done():
             raise self.pending
         self.pending = None
-        answer = asking.result()
+        answer = answer_future.result()
         self._answers.drop(question.key)  # a code works only once
         self.record.used = "keyboard-interactive"
         self.record.tried.append("keyboard-interactive")
         return answer
 
-    def _method(self, name: str) -> None:
+    def _record_method(self, name: str) -> None:
         if self.phase != "login":
             self.phase = "login"
-            self._begins()
+            self._on_start()
         self.offered[name] = None

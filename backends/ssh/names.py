@@ -56,11 +56,11 @@ def reachable_address(text: str) -> str:
     mapped = getattr(address, "ipv4_mapped", None)
     if mapped is not None:
         address = mapped
-    nowhere = address.is_unspecified or address.is_loopback or address.is_multicast
-    return "" if nowhere or not is_address(host) else host
+    unroutable = address.is_unspecified or address.is_loopback or address.is_multicast
+    return "" if unroutable or not is_address(host) else host
 
 
-class Hop(Struct, frozen=True):
+class SshHop(Struct, frozen=True):
     """Parts of ``[user@]host[:port]``; missing ones are empty or 0."""
 
     host: str
@@ -68,29 +68,29 @@ class Hop(Struct, frozen=True):
     port: int = 0
 
 
-def hop(text: str) -> Hop:
+def parse_hop(text: str) -> SshHop:
     """Parses ``[user@]host[:port]`` as ``ssh -J`` does. Raises ``ValueError``."""
-    found = _HOP.match(text.strip())
-    if found is None:
+    match = _HOP.match(text.strip())
+    if match is None:
         # An IPv6 address without brackets has no port.
         user, at, host = text.strip().rpartition("@")
         if is_address(host) and (not at or is_user(user)):
-            return Hop(host, user)
+            return SshHop(host, user)
         raise ValueError(f"{text!r} is not [user@]host[:port]")
-    made = Hop(found["v6"] or found["host"], found["user"] or "", int(found["port"] or 0))
-    if not is_host(made.host) or (made.user and not is_user(made.user)) or made.port > 65535:
+    parsed = SshHop(match["v6"] or match["host"], match["user"] or "", int(match["port"] or 0))
+    if not is_host(parsed.host) or (parsed.user and not is_user(parsed.user)) or parsed.port > 65535:
         raise ValueError(f"{text!r} is not [user@]host[:port]")
-    return made
+    return parsed
 
 
-def hops(text: str) -> tuple[Hop, ...]:
+def parse_hops(text: str) -> tuple[SshHop, ...]:
     """Parses a jump chain, ``a,b``; ``none`` and an empty text mean no jumps. Raises ``ValueError``."""
     if not text or text.lower() == "none":
         return ()
-    return tuple(hop(part) for part in text.split(","))
+    return tuple(parse_hop(part) for part in text.split(","))
 
 
-def written(host: str, port: int = 22, user: str = "") -> str:
+def format_address(host: str, port: int = 22, user: str = "") -> str:
     """Writes ``user@host:port``, the port only where it is not 22, IPv6 in brackets then."""
     name = f"[{host}]:{port}" if port != 22 and ":" in host else f"{host}:{port}" if port != 22 else host
     return f"{user}@{name}" if user else name

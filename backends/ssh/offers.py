@@ -10,29 +10,29 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from backends.ssh.keys import Identity, KeyRing, offer
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHAgentClient, SSHKeyPair
 
 #: Seconds in which an agent must list its keys.
-_AGENT_LIMIT = 5.0
+_AGENT_TIMEOUT = 5.0
 
 
-class Wanted(Exception):
+class InputRequired(Exception):
     """Raised if the login needs an answer first. ``settle`` waits for it and tells whether there is one."""
 
-    def __init__(self, what: str, settle: Callable[[], Awaitable[object]]) -> None:
+    def __init__(self, what: str, wait_for_answer: Callable[[], Awaitable[object]]) -> None:
         super().__init__(what)
-        self._settle = settle
+        self._wait_for_answer = wait_for_answer
 
-    async def settle(self) -> bool:
+    async def wait(self) -> bool:
         """Waits until the question is answered or declined."""
-        return await self._settle() is not None
+        return await self._wait_for_answer() is not None
 
 
 @dataclass
-class Record:
+class LoginRecord:
     """Record of a login's attempts, for the user."""
 
     used: str = ""
@@ -46,15 +46,15 @@ class Record:
     """Paths of keys whose passphrase was not given."""
 
 
-class Offers:
-    def __init__(self, target: Target, ring: KeyRing, record: Record) -> None:
-        self._target, self._ring, self._record = target, ring, record
+class KeyOffers:
+    def __init__(self, target: SshTarget, keyring: KeyRing, record: LoginRecord) -> None:
+        self._target, self._keyring, self._record = target, keyring, record
         self._agent: SSHAgentClient | None = None
 
     async def pairs(self) -> list[SSHKeyPair]:
         """Returns all pairs, in the order in which they are offered. Raises ``Wanted`` for a key that cannot even be
         offered without its passphrase."""
-        identities = await self._ring.identities(self._target)
+        identities = await self._keyring.identities(self._target)
         pairs = await self._agent_pairs(identities)
         offered = {pair.key_public_data for pair in pairs}
         for identity in identities:
@@ -75,57 +75,61 @@ class Offers:
         import asyncssh
 
         try:
-            async with asyncio.timeout(_AGENT_LIMIT):
+            async with asyncio.timeout(_AGENT_TIMEOUT):
                 self._agent = await asyncssh.connect_agent(self._target.agent)
-                found = list(await self._agent.get_keys())
+                agent_keys = list(await self._agent.get_keys())
         except (OSError, ValueError, TimeoutError, asyncssh.Error):
             self._record.withheld.append(f"The agent at {self._target.agent} does not answer.")
             return []
-        ours = [identity.public.public_data for identity in identities if identity.public]
+        configured = [identity.public.public_data for identity in identities if identity.public]
         if self._target.keys_only:
-            found = [pair for pair in found if pair.key_public_data in ours]
-        found.sort(key=lambda pair: ours.index(pair.key_public_data) if pair.key_public_data in ours else len(ours))
+            agent_keys = [pair for pair in agent_keys if pair.key_public_data in configured]
+        agent_keys.sort(
+            key=lambda pair: (
+                configured.index(pair.key_public_data) if pair.key_public_data in configured else len(configured)
+            )
+        )
         pairs: list[SSHKeyPair] = []
-        for pair in found:
+        for pair in agent_keys:
             for identity in identities:
                 if identity.public and identity.public.public_data == pair.key_public_data:
                     for certificate in identity.certificates:
                         certified = copy.copy(pair)
                         certified.set_certificate(certificate)
-                        pairs.append(self._watched(certified, "certificate"))
-            pairs.append(self._watched(pair, "certificate" if pair.has_cert else "agent key"))
+                        pairs.append(self._record_on_sign(certified, "certificate"))
+            pairs.append(self._record_on_sign(pair, "certificate" if pair.has_cert else "agent key"))
         if pairs:
-            self._record.tried.append(f"{len(found)} {'key' if len(found) == 1 else 'keys'} of the agent")
+            self._record.tried.append(f"{len(agent_keys)} {'key' if len(agent_keys) == 1 else 'keys'} of the agent")
         return pairs
 
-    def _watched(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
+    def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
         """Records the key when the agent is asked to sign: the server has accepted it."""
         sign = pair.sign_async  # type: ignore[attr-defined]
 
-        async def signed(data: bytes) -> bytes:
+        async def sign_and_record(data: bytes) -> bytes:
             self._record.used = label
             return bytes(await sign(data))
 
-        pair.__dict__["sign_async"] = signed
+        pair.__dict__["sign_async"] = sign_and_record
         return pair
 
     async def _file_pairs(self, identity: Identity) -> list[SSHKeyPair]:
-        if identity.barred:
-            self._record.withheld.append(f"{identity.barred}.")
+        if identity.skip_reason:
+            self._record.withheld.append(f"{identity.skip_reason}.")
             return []
-        if self._ring.unlocked(identity) is None:
+        if self._keyring.unlocked(identity) is None:
             if not identity.encrypted:
                 return []  # a public key only, and no agent has the private half
-            if self._target.batch or self._ring.declined(identity):
+            if self._target.batch or self._keyring.declined(identity):
                 self._record.locked.append(identity.path)
                 return []
             if identity.public is None:
-                raise self._locked(identity)
+                raise self._passphrase_required(identity)
 
         async def sign(data: bytes, algorithm: bytes) -> bytes:
-            key = self._ring.unlocked(identity)
+            key = self._keyring.unlocked(identity)
             if key is None:
-                raise self._locked(identity)
+                raise self._passphrase_required(identity)
             self._record.used = f"key {identity.path}"
             if algorithm == b"ssh-ed25519":  # quicker than the way to a thread; RSA and security keys are not
                 return bytes(key.sign(data, algorithm))
@@ -136,7 +140,7 @@ class Offers:
             self._record.used = "certificate"
             return signature
 
-        unlocked = self._ring.unlocked(identity)
+        unlocked = self._keyring.unlocked(identity)
         public = identity.public or (unlocked.convert_to_public() if unlocked else None)
         if public is None:
             return []
@@ -144,5 +148,5 @@ class Offers:
         pairs = [offer(public, certificate, sign_certified) for certificate in identity.certificates]
         return [*pairs, offer(public, None, sign)]
 
-    def _locked(self, identity: Identity) -> Wanted:
-        return Wanted(f"the passphrase of {identity.path}", lambda: self._ring.unlock(identity, self._target))
+    def _passphrase_required(self, identity: Identity) -> InputRequired:
+        return InputRequired(f"the passphrase of {identity.path}", lambda: self._keyring.unlock(identity, self._target))

@@ -16,12 +16,12 @@ from backends.ssh.attempt import Attempt
 from backends.ssh.hostkeys import KnownHosts
 from backends.ssh.keys import KeyRing
 from backends.ssh.login import Login
-from backends.ssh.offers import Wanted
+from backends.ssh.offers import InputRequired
 from backends.ssh.questions import Answers, Questions
-from backends.ssh.refusals import Refusals, Trusting
+from backends.ssh.refusals import HostKeyPrompter, Refusals
 from backends.ssh.report import LinkPhase, LinkReport, LoginStep
 from backends.ssh.sessions import Sessions
-from backends.ssh.target import Target, hop_target
+from backends.ssh.target import SshTarget, hop_target
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection
@@ -37,35 +37,35 @@ BACKOFF = (0.2, 1.0, 2.0)
 class SshLink:
     """Shared connection to one target, from ``Pool.lease``. All methods belong to one event loop."""
 
-    def __init__(self, target: Target, pool: Pool) -> None:
+    def __init__(self, target: SshTarget, pool: SshPool) -> None:
         self.target = target
         self._pool = pool
         self._connection: SSHClientConnection | None = None
         self._login: Login | None = None
         self._opening: asyncio.Task[SSHClientConnection] | None = None
-        self._keeper: asyncio.Task[None] | None = None
+        self._reconnect_task: asyncio.Task[None] | None = None
         self._wake = asyncio.Event()
         self._listeners: list[Callable[[], None]] = []
-        self._stood = False
+        self._was_connected = False
         self._closed = False
         self.sessions = Sessions()
         self.holders = 0
-        self._holding: contextlib.AsyncExitStack | None = None
+        self._hop_lease: contextlib.AsyncExitStack | None = None
         self._proxy: Proxy | None = None
         self.addresses: tuple[str, ...] = ()
         """Addresses that the host's name resolved to."""
         self.report = LinkReport(target, since=time.time())
-        self.ended_for: Exception | None = None
+        self.abort_reason: Exception | None = None
         """Reason why we ended the last connection ourselves: asyncssh does not pass it to the connection's channels."""
 
     # -- public -------------------------------------------------------------------------------------------
 
     @property
-    def standing(self) -> bool:
+    def is_connected(self) -> bool:
         """True while the connection is up."""
         return self._connection is not None
 
-    async def up(self, *, ask_host_key: bool = True) -> SSHClientConnection:
+    async def connect(self, *, ask_host_key: bool = True) -> SSHClientConnection:
         """Returns the connection, opened now if necessary; concurrent callers share the attempt. Waits as long as the
         user takes to answer.
 
@@ -81,7 +81,7 @@ class SshLink:
             if refusal is None:
                 if self._opening is None:
                     self._opening = asyncio.create_task(self._open(), name=f"ssh {self.target}")
-                    self._opening.add_done_callback(self._opened)
+                    self._opening.add_done_callback(self._on_open_done)
                 opening = self._opening
                 try:
                     return await asyncio.shield(opening)
@@ -93,16 +93,16 @@ class SshLink:
                     refusal = self._pool.refusals.get(self.target)
                     if refusal is None:
                         continue  # the user has allowed it meanwhile
-            if not ask_host_key or not refusal.may_be_asked:
-                self._tell(phase=LinkPhase.REFUSED, problem=refusal.error)
+            if not ask_host_key or not refusal.can_prompt:
+                self._update_report(phase=LinkPhase.REFUSED, problem=refusal.error)
                 raise refusal.error.with_traceback(None)
-            await self._ask_about(refusal.error)
+            await self._confirm_host_key(refusal.error)
 
-    def allowed(self) -> None:
+    def allow_retry(self) -> None:
         """Permits new attempts at the user's request."""
         self._wake.set()
         if self.report.phase is LinkPhase.REFUSED:
-            self._tell(phase=LinkPhase.IDLE, problem=None)
+            self._update_report(phase=LinkPhase.IDLE, problem=None)
 
     def wake(self) -> None:
         """Retries a lost connection now, since the machine seems to be back."""
@@ -111,18 +111,18 @@ class SshLink:
     @property
     def received(self) -> int:
         """Bytes received over the connection; 0 where that is not known."""
-        made = self._connection.get_extra_info("socket") if self._connection is not None else None
-        return dial.received(made) if made is not None else 0
+        sock = self._connection.get_extra_info("socket") if self._connection is not None else None
+        return dial.bytes_received(sock) if sock is not None else 0
 
-    def look(self) -> None:
+    def check_alive(self) -> None:
         """Ends the connection if the machine has been silent for too long, so that everything waiting on it fails."""
         connection, login = self._connection, self._login
         if connection is None or login is None:
             return
-        made = connection.get_extra_info("socket")
-        if made is not None and dial.silence(made) > dial.NOTICE:
-            self.ended_for = TimeoutError("silent")
-            self._lost(login, self.ended_for)
+        sock = connection.get_extra_info("socket")
+        if sock is not None and dial.seconds_since_received(sock) > dial.DEAD_LINK_TIMEOUT:
+            self.abort_reason = TimeoutError("silent")
+            self._on_lost(login, self.abort_reason)
             connection.abort()
 
     def on_change(self, listener: Callable[[], None]) -> Callable[[], None]:
@@ -133,7 +133,7 @@ class SshLink:
     async def close(self) -> None:
         """Ends the connection with all its channels."""
         self._closed = True
-        tasks = [task for task in (self._opening, self._keeper) if task is not None and not task.done()]
+        tasks = [task for task in (self._opening, self._reconnect_task) if task is not None and not task.done()]
         for task in tasks:
             task.cancel()
         if tasks:
@@ -144,8 +144,8 @@ class SshLink:
             with contextlib.suppress(Exception):
                 async with asyncio.timeout(1.0):
                     await connection.wait_closed()
-        await self._release_way()
-        self._tell(phase=LinkPhase.IDLE)
+        await self._release_tunnel()
+        self._update_report(phase=LinkPhase.IDLE)
 
     # -- inside -----------------------------------------------------------------------------------------
 
@@ -157,58 +157,58 @@ class SshLink:
                 # Before the gate: attempts that wait for a hop must not keep it from being opened.
                 hop = await stack.enter_async_context(self._pool.lease(hop_target(self.target)))
                 try:
-                    tunnel = await hop.up()
+                    tunnel = await hop.connect()
                 except BackendError as error:
-                    self._failed(error, hop.report.steps, of_hop=True)
+                    self._on_failed(error, hop.report.steps, of_hop=True)
                     raise
             while True:
                 attempt = self._attempt(quick)
                 try:
-                    self._tell(phase=LinkPhase.OPENING, attempt=self.report.attempt + 1, next_try=None)
+                    self._update_report(phase=LinkPhase.OPENING, attempt=self.report.attempt + 1, next_try=None)
                     connection = await attempt.connect(tunnel)
                     break
-                except Wanted as wanted:
-                    self._tell(phase=LinkPhase.ASKING)
-                    await wanted.settle()
+                except InputRequired as required:
+                    self._update_report(phase=LinkPhase.ASKING)
+                    await required.wait()
                 except BackendError as error:
-                    self._learn(attempt)
-                    self._failed(error, tuple(attempt.steps))
+                    self._record_server_info(attempt)
+                    self._on_failed(error, tuple(attempt.steps))
                     raise
             if connection.is_closed():
                 raise problems.lost(self.target, None)
-            self._stand(connection, attempt)
+            self._on_connected(connection, attempt)
             if self.target.jump:
-                self._holding = stack.pop_all()  # the hop is held as long as the connection through it
+                self._hop_lease = stack.pop_all()  # the hop is held as long as the connection through it
         return connection
 
     def _attempt(self, quick: bool) -> Attempt:
         attempt = Attempt(
             self.target,
             answers=self._pool.answers,
-            ring=self._pool.ring,
+            keyring=self._pool.keyring,
             known_hosts=self._pool.known_hosts,
             lookups=self._pool.lookups,
             gate=self._pool.gate,
-            asking=lambda asking: self._tell(phase=LinkPhase.ASKING if asking else LinkPhase.OPENING),
+            on_prompt=lambda asking: self._update_report(phase=LinkPhase.ASKING if asking else LinkPhase.OPENING),
             quick=quick,
         )
-        attempt.login.lost = lambda error: self._lost(attempt.login, error)
+        attempt.login.on_lost = lambda error: self._on_lost(attempt.login, error)
         return attempt
 
-    def _opened(self, task: asyncio.Task[SSHClientConnection]) -> None:
+    def _on_open_done(self, task: asyncio.Task[SSHClientConnection]) -> None:
         self._opening = None
         if not task.cancelled():
             task.exception()  # its waiters have it
 
-    def _stand(self, connection: SSHClientConnection, attempt: Attempt) -> None:
+    def _on_connected(self, connection: SSHClientConnection, attempt: Attempt) -> None:
         self._connection, self._login, self._proxy = connection, attempt.login, attempt.proxy
-        self._stood, self.ended_for = True, None
-        self._pool.refusals.passable(self.target)
-        self._pool.watch()
+        self._was_connected, self.abort_reason = True, None
+        self._pool.refusals.allow_through(self.target)
+        self._pool.schedule_check()
         self.sessions.reset()
         self.addresses = attempt.addresses or self.addresses
         key = connection.get_server_host_key()
-        self._tell(
+        self._update_report(
             phase=LinkPhase.UP,
             login=attempt.login.record.used,
             server=str(connection.get_extra_info("server_version") or ""),
@@ -219,50 +219,50 @@ class SshLink:
             next_try=None,
         )
 
-    def _learn(self, attempt: Attempt) -> None:
+    def _record_server_info(self, attempt: Attempt) -> None:
         self.addresses = attempt.addresses or self.addresses
         if attempt.login.server:
-            self._tell(server=attempt.login.server)
+            self._update_report(server=attempt.login.server)
 
-    def _failed(self, error: BackendError, steps: tuple[LoginStep, ...], *, of_hop: bool = False) -> None:
-        refused = self._pool.refusals.note(self.target, error, of_hop=of_hop)
-        phase = LinkPhase.REFUSED if refused else LinkPhase.LOST if self._stood else LinkPhase.FAILED
-        self._tell(phase=phase, problem=error, steps=steps)
+    def _on_failed(self, error: BackendError, steps: tuple[LoginStep, ...], *, of_hop: bool = False) -> None:
+        refused = self._pool.refusals.record(self.target, error, of_hop=of_hop)
+        phase = LinkPhase.REFUSED if refused else LinkPhase.LOST if self._was_connected else LinkPhase.FAILED
+        self._update_report(phase=phase, problem=error, steps=steps)
 
-    async def _ask_about(self, unknown: BackendError) -> None:
+    async def _confirm_host_key(self, unknown: BackendError) -> None:
         """Asks whether to trust the target's own unknown key; raises the error again if not."""
         assert isinstance(unknown, HostKeyUnknown)
-        self._tell(phase=LinkPhase.ASKING, problem=unknown)
+        self._update_report(phase=LinkPhase.ASKING, problem=unknown)
         try:
-            trusted = await self._pool.trusting.ask(self.target, unknown, self.report.server)
+            trusted = await self._pool.host_key_prompter.ask(self.target, unknown, self.report.server)
         except Unreachable as error:
             # The next attempts, which do not ask, still have the hint.
             unknown.hint = f"{error} {unknown.hint}"
             raise
         finally:
-            self._tell(phase=LinkPhase.REFUSED)
+            self._update_report(phase=LinkPhase.REFUSED)
         if not trusted:
             raise unknown.with_traceback(None)
         self._pool.refusals.drop(self.target)
 
-    def _lost(self, login: Login, error: Exception | None) -> None:
+    def _on_lost(self, login: Login, error: Exception | None) -> None:
         """Called by asyncssh at the end of a connection; ignores those that were never established."""
         if login is not self._login or self._connection is None:
             return
         self._connection = self._login = None
         if self._closed:
             return
-        self._tell(phase=LinkPhase.LOST, problem=problems.lost(self.target, error))
-        if self._keeper is None or self._keeper.done():
-            self._keeper = asyncio.create_task(self._bring_back(), name=f"ssh {self.target} again")
+        self._update_report(phase=LinkPhase.LOST, problem=problems.lost(self.target, error))
+        if self._reconnect_task is None or self._reconnect_task.done():
+            self._reconnect_task = asyncio.create_task(self._reconnect(), name=f"ssh {self.target} again")
 
-    async def _bring_back(self) -> None:
+    async def _reconnect(self) -> None:
         """Reconnects until the connection is up, refused, or no longer needed."""
         tries = 0
-        await self._release_way()
-        while self.holders and self._connection is None and not self._closed and not self._refused():
+        await self._release_tunnel()
+        while self.holders and self._connection is None and not self._closed and not self._is_refused():
             pause = BACKOFF[min(tries, len(BACKOFF) - 1)]
-            self._tell(next_try=time.time() + pause)
+            self._update_report(next_try=time.time() + pause)
             self._wake.clear()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(pause):
@@ -270,24 +270,24 @@ class SshLink:
             tries += 1
             if self._opening is None and self._connection is None:
                 self._opening = asyncio.create_task(self._open(quick=True), name=f"ssh {self.target}")
-                self._opening.add_done_callback(self._opened)
+                self._opening.add_done_callback(self._on_open_done)
             if self._opening is not None:
                 with contextlib.suppress(BackendError):
                     await asyncio.shield(self._opening)
 
-    def _refused(self) -> bool:
+    def _is_refused(self) -> bool:
         return self._pool.refusals.get(self.target) is not None
 
-    async def _release_way(self) -> None:
+    async def _release_tunnel(self) -> None:
         """Releases the hop of an ended connection, or ends its proxy command."""
         proxy, self._proxy = self._proxy, None
         if proxy is not None:
             await proxy.finish()
-        holding, self._holding = self._holding, None
+        holding, self._hop_lease = self._hop_lease, None
         if holding is not None:
             await holding.aclose()
 
-    def _tell(self, **changes: Any) -> None:
+    def _update_report(self, **changes: Any) -> None:
         phase = changes.get("phase", self.report.phase)
         if phase is not self.report.phase:
             changes["since"] = time.time()
@@ -302,26 +302,26 @@ def _cancelling() -> bool:
 
 
 #: Maximum of connections being opened at once: a swarm of 300 nodes must not flood the machine that watches it.
-AT_ONCE = 16
+MAX_CONCURRENT = 16
 #: Seconds between two checks for silent connections.
-_LOOK = 1.0
+_CHECK_INTERVAL = 1.0
 
 
-class Pool:
+class SshPool:
     """Pool of one event loop. Importing it does not import asyncssh; the first connection does."""
 
-    def __init__(self, questions: Questions | None = None, *, at_once: int = AT_ONCE) -> None:
+    def __init__(self, questions: Questions | None = None, *, max_concurrent: int = MAX_CONCURRENT) -> None:
         """Without ``questions`` nobody is asked, and a login must work by itself."""
         self.answers = Answers(questions)
-        self.ring = KeyRing(self.answers)
+        self.keyring = KeyRing(self.answers)
         self.known_hosts = KnownHosts()
         self.lookups = dial.Lookups()
-        self.gate = asyncio.Semaphore(at_once)
-        self.trusting = Trusting(self.answers, self.known_hosts)
+        self.gate = asyncio.Semaphore(max_concurrent)
+        self.host_key_prompter = HostKeyPrompter(self.answers, self.known_hosts)
         self.refusals = Refusals()
-        self._links: dict[Target, SshLink] = {}
+        self._links: dict[SshTarget, SshLink] = {}
         self._listeners: list[Callable[[], None]] = []
-        self._looking: asyncio.TimerHandle | None = None
+        self._check_timer: asyncio.TimerHandle | None = None
 
     @property
     def reports(self) -> tuple[LinkReport, ...]:
@@ -333,12 +333,12 @@ class Pool:
         self._listeners.append(listener)
 
     @contextlib.asynccontextmanager
-    async def lease(self, target: Target) -> AsyncIterator[SshLink]:
+    async def lease(self, target: SshTarget) -> AsyncIterator[SshLink]:
         """Provides the link of a target, not opened yet; the last lease closes it."""
         link = self._links.get(target)
         if link is None:
             link = self._links[target] = SshLink(target, self)
-            link.on_change(self._tell)
+            link.on_change(self._notify)
         link.holders += 1
         try:
             yield link
@@ -347,42 +347,42 @@ class Pool:
             if link.holders == 0 and self._links.get(target) is link:
                 del self._links[target]
                 await link.close()
-                self._tell()
+                self._notify()
 
-    def allow(self, target: Target | None = None) -> None:
+    def allow(self, target: SshTarget | None = None) -> None:
         """Permits new attempts at the user's request: for one target, its hops included, or for all. Declined questions
         may be asked once more."""
         self.answers.allow()
         self.refusals.allow(target)
-        for known, link in tuple(self._links.items()):
-            if self.refusals.get(known) is None:
-                link.allowed()
+        for link_target, link in tuple(self._links.items()):
+            if self.refusals.get(link_target) is None:
+                link.allow_retry()
 
     def wake(self) -> None:
         """Retries lost connections now, since the network seems to be back; refused ones stay."""
         for link in tuple(self._links.values()):
             link.wake()
 
-    def watch(self) -> None:
+    def schedule_check(self) -> None:
         """Starts the timer that checks all open connections."""
-        if self._looking is None and dial.kernel_watches():
-            self._looking = asyncio.get_running_loop().call_later(_LOOK, self._look)
+        if self._check_timer is None and dial.has_user_timeout():
+            self._check_timer = asyncio.get_running_loop().call_later(_CHECK_INTERVAL, self._check_links)
 
-    def _look(self) -> None:
-        self._looking = None
+    def _check_links(self) -> None:
+        self._check_timer = None
         for link in tuple(self._links.values()):
-            link.look()
-        if any(link.standing for link in self._links.values()):
-            self.watch()
+            link.check_alive()
+        if any(link.is_connected for link in self._links.values()):
+            self.schedule_check()
 
     async def close(self) -> None:
         """Ends all connections, within a few seconds whatever hangs."""
-        if self._looking is not None:
-            self._looking.cancel()
+        if self._check_timer is not None:
+            self._check_timer.cancel()
         links, self._links = tuple(self._links.values()), {}
         self.lookups.close()
         await asyncio.gather(*(link.close() for link in links), return_exceptions=True)
 
-    def _tell(self) -> None:
+    def _notify(self) -> None:
         for listener in tuple(self._listeners):
             listener()

@@ -10,23 +10,23 @@ from backends import own_container, quoting
 from backends.errors import AuthRefused, BackendError, Disconnected, HostKeyRefused, TimedOut, Unreachable, last_address
 from backends.quoting import command_line
 from backends.ssh.login import Login
-from backends.ssh.names import written
-from backends.ssh.target import Target
+from backends.ssh.names import format_address
+from backends.ssh.target import SshTarget
 
 #: Messages of servers that end a connection because of failed logins (OpenSSH's auth.c; it has no code of its own).
 _TOO_MANY = "too many authentication failures"
 
 
-def place(target: Target) -> str:
+def describe_address(target: SshTarget) -> str:
     """Describes a target's address: ``10.20.1.25 port 22``, and its hops."""
     via = f" through {target.via}" if target.via else ""
     return f"{target.host} port {target.port}{via}"
 
 
-def no_algorithm(host: str, option: str, wanted: Sequence[str]) -> Unreachable:
+def no_algorithm(host: str, option: str, configured: Sequence[str]) -> Unreachable:
     """Returns the error for a list of algorithms in SSH's configuration that leaves none to offer."""
-    listed = ",".join(wanted) or "the list is empty"
-    certificates = any("-cert-" in name for name in wanted)
+    listed = ",".join(configured) or "the list is empty"
+    certificates = any("-cert-" in name for name in configured)
     return Unreachable(
         f"{option} in the SSH configuration leaves no usable algorithm for {host}: {listed}.",
         hint=f"Add one that dnet-tui supports to {option} in ~/.ssh/config, or remove that line."
@@ -34,7 +34,9 @@ def no_algorithm(host: str, option: str, wanted: Sequence[str]) -> Unreachable:
     )
 
 
-def explain(target: Target, error: BaseException, login: Login | None, limit: float, said: str = "") -> BackendError:
+def explain(
+    target: SshTarget, error: BaseException, login: Login | None, limit: float, proxy_stderr: str = ""
+) -> BackendError:
     """Translates the error that ended an attempt to connect. ``login`` is ``None`` before the TCP connection was
     established; ``limit`` is its limit in seconds; ``said`` is the last line of a proxy command."""
     import asyncssh
@@ -43,9 +45,9 @@ def explain(target: Target, error: BaseException, login: Login | None, limit: fl
         return error
     original = str(error) or type(error).__name__
     error = last_address(error)
-    where = place(target)
+    where = describe_address(target)
     if isinstance(error, asyncssh.PermissionDenied) or _TOO_MANY in original.lower():
-        return _refused(target, login, original)
+        return _auth_error(target, login, original)
     if isinstance(error, asyncssh.HostKeyNotVerifiable):
         return HostKeyRefused(
             f"The host certificate of {target.key_name} cannot be trusted: {_reason(original, target)}.",
@@ -75,7 +77,7 @@ def explain(target: Target, error: BaseException, login: Login | None, limit: fl
             original=original,
         )
     if isinstance(error, (asyncssh.ConnectionLost, ConnectionError)):
-        return _hung_up(target, original, login, said)
+        return _closed_by_peer(target, original, login, proxy_stderr)
     if isinstance(error, OSError):
         if error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH):
             return Unreachable(
@@ -93,13 +95,13 @@ def explain(target: Target, error: BaseException, login: Login | None, limit: fl
     return Unreachable(f"The connection to {where} failed: {original}.", original=original)
 
 
-def lost(target: Target, error: BaseException | None) -> Disconnected:
+def lost(target: SshTarget, error: BaseException | None) -> Disconnected:
     """Translates the error that ended an established connection."""
     text = str(error or "")
     if error is None:
         return Disconnected(f"The SSH connection to {target.host} was closed.")
-    cut = isinstance(error, TimeoutError) or "keepalive" in text or getattr(error, "errno", 0) == errno.ETIMEDOUT
-    why = "it does not answer any more" if cut else "the other side ended it"
+    timed_out = isinstance(error, TimeoutError) or "keepalive" in text or getattr(error, "errno", 0) == errno.ETIMEDOUT
+    why = "it does not answer any more" if timed_out else "the other side ended it"
     return Disconnected(
         f"The SSH connection to {target.host} was lost: {why}.",
         hint="It reconnects automatically.",
@@ -107,12 +109,12 @@ def lost(target: Target, error: BaseException | None) -> Disconnected:
     )
 
 
-def _refused(target: Target, login: Login | None, original: str) -> AuthRefused:
+def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRefused:
     tried = ", ".join(dict.fromkeys(login.record.tried)) if login else ""
     offered = ", ".join(login.offered) if login else ""
     message = f"{target.host} refuses the login of {target.user}"
-    if lacking := own_container.hint(own_container.Part.SSH):
-        return AuthRefused(f"{message}.", hint=lacking, original=original)
+    if container_hint := own_container.hint(own_container.Part.SSH):
+        return AuthRefused(f"{message}.", hint=container_hint, original=original)
     hints = list(login.record.withheld) if login else []
     locked = list(dict.fromkeys(login.record.locked)) if login else []
     for key in locked:
@@ -126,8 +128,8 @@ def _refused(target: Target, login: Login | None, original: str) -> AuthRefused:
             " IdentitiesOnly in ~/.ssh/config, has only the right one offered."
             " It is not retried automatically: servers ban for that."
         )
-        many = f": it takes no more tries, and what is offered is {tried}." if tried else " after too many tries."
-        return AuthRefused(message + many, hint=" ".join(dict.fromkeys(hints)), original=original)
+        reason = f": it takes no more tries, and what is offered is {tried}." if tried else " after too many tries."
+        return AuthRefused(message + reason, hint=" ".join(dict.fromkeys(hints)), original=original)
     if tried:
         message += f", after {tried}."
     elif locked:
@@ -140,19 +142,19 @@ def _refused(target: Target, login: Login | None, original: str) -> AuthRefused:
     if "publickey" in (login.offered if login else ()) and not any(
         "passphrase" in hint or "chmod" in hint for hint in hints
     ):
-        hints.append(f"{command_line('ssh-copy-id', *_ssh_words(target))} would install a key there.")
+        hints.append(f"{command_line('ssh-copy-id', *_ssh_args(target))} would install a key there.")
     if tried or not locked:
         hints.append("It is not retried automatically: servers ban for that.")
     return AuthRefused(message, hint=" ".join(dict.fromkeys(hints)), original=original)
 
 
-def _ssh_words(target: Target) -> list[str]:
+def _ssh_args(target: SshTarget) -> list[str]:
     port = ["-p", str(target.port)] if target.port != 22 else []
-    return [*port, written(target.host, 22, target.user)]
+    return [*port, format_address(target.host, 22, target.user)]
 
 
-def _timed_out(target: Target, original: str, login: Login | None, limit: float) -> TimedOut:
-    where, seconds = place(target), f"{limit:g} s"
+def _timed_out(target: SshTarget, original: str, login: Login | None, limit: float) -> TimedOut:
+    where, seconds = describe_address(target), f"{limit:g} s"
     if original == "name":
         return TimedOut(f"The name {target.host} was not resolved within {seconds}.", hint="Does the resolver answer?")
     if login is None:
@@ -174,7 +176,7 @@ def _timed_out(target: Target, original: str, login: Login | None, limit: float)
     )
 
 
-def _jump_refused(target: Target, error: object, original: str) -> Unreachable:
+def _jump_refused(target: SshTarget, error: object, original: str) -> Unreachable:
     reason = str(getattr(error, "reason", "") or original)
     return Unreachable(
         f"{target.via} does not connect through to {target.host} port {target.port}: {reason}.",
@@ -183,13 +185,13 @@ def _jump_refused(target: Target, error: object, original: str) -> Unreachable:
     )
 
 
-def _hung_up(target: Target, original: str, login: Login | None, said: str) -> Unreachable:
-    where = place(target)
+def _closed_by_peer(target: SshTarget, original: str, login: Login | None, proxy_stderr: str) -> Unreachable:
+    where = describe_address(target)
     if target.proxy_command:
         return Unreachable(
-            f"The proxy command for {target.host} ended{f': {said}' if said else ''}.",
+            f"The proxy command for {target.host} ended{f': {proxy_stderr}' if proxy_stderr else ''}.",
             hint="See ProxyCommand in ~/.ssh/config, and run it by hand.",
-            original=said or original,
+            original=proxy_stderr or original,
         )
     if login is not None and login.phase == "login":
         return Unreachable(
@@ -202,5 +204,5 @@ def _hung_up(target: Target, original: str, login: Login | None, said: str) -> U
     )
 
 
-def _reason(original: str, target: Target) -> str:
+def _reason(original: str, target: SshTarget) -> str:
     return original.removesuffix(f" for host {target.host}").removesuffix(".")

@@ -68,7 +68,7 @@ class Question:
 class Questions(Protocol):
     """User interface that can ask the user."""
 
-    async def ask(self, question: Question) -> str | None:
+    async def fetch(self, question: Question) -> str | None:
         """Returns the answer, or ``None`` if the user declines. May take hours. Is cancelled when nobody wants the
         answer any more. Must not log the answer."""
 
@@ -79,9 +79,9 @@ class Answers:
     def __init__(self, questions: Questions | None = None) -> None:
         """Without ``questions`` every question is declined: a login must work by itself."""
         self._questions = questions
-        self._known: dict[tuple[QuestionKind, str], str] = {}
+        self._cache: dict[tuple[QuestionKind, str], str] = {}
         self._declined: set[tuple[QuestionKind, str]] = set()
-        self._open: dict[tuple[QuestionKind, str], _Open] = {}
+        self._open: dict[tuple[QuestionKind, str], _OpenQuestion] = {}
         self._listeners: list[Callable[[], None]] = []
 
     @property
@@ -93,17 +93,17 @@ class Answers:
         """Calls ``listener`` after each change of ``waiting``."""
         self._listeners.append(listener)
 
-    def known(self, key: tuple[QuestionKind, str]) -> str | None:
+    def cached(self, key: tuple[QuestionKind, str]) -> str | None:
         """Returns an earlier answer."""
-        return self._known.get(key)
+        return self._cache.get(key)
 
-    def keep(self, key: tuple[QuestionKind, str], answer: str) -> None:
+    def store(self, key: tuple[QuestionKind, str], answer: str) -> None:
         """Keeps an answer until quit or ``drop``."""
-        self._known[key] = answer
+        self._cache[key] = answer
 
     def drop(self, key: tuple[QuestionKind, str]) -> None:
         """Forgets an answer that proved wrong, or worked only once."""
-        self._known.pop(key, None)
+        self._cache.pop(key, None)
 
     def declined(self, key: tuple[QuestionKind, str]) -> bool:
         """Tells whether the user declined to answer; not asked again until ``allow``."""
@@ -120,16 +120,16 @@ class Answers:
     async def get(self, question: Question) -> str | None:
         """Returns the answer, kept or fresh; ``None`` if the user declined. Concurrent callers share one question; when
         nobody waits for it any more it is withdrawn."""
-        known = self._known.get(question.key)
-        if known is not None:
-            return known
+        cached = self._cache.get(question.key)
+        if cached is not None:
+            return cached
         if question.key in self._declined:
             return None
         entry = self._open.get(question.key)
         if entry is None:
-            entry = self._open[question.key] = _Open(question, asyncio.create_task(self._ask(question)))
+            entry = self._open[question.key] = _OpenQuestion(question, asyncio.create_task(self._ask(question)))
         entry.waiters += 1
-        self._tell()
+        self._notify()
         try:
             return await asyncio.shield(entry.task)
         finally:
@@ -138,28 +138,28 @@ class Answers:
                 entry.task.cancel()
                 if self._open.get(question.key) is entry:
                     del self._open[question.key]  # at once: the next caller asks anew
-            self._tell()
+            self._notify()
 
     async def _ask(self, question: Question) -> str | None:
         try:
-            answer = await self._questions.ask(question) if self._questions is not None else None
+            answer = await self._questions.fetch(question) if self._questions is not None else None
             if answer is None:
                 self._declined.add(question.key)
             else:
-                self._known[question.key] = answer
+                self._cache[question.key] = answer
             return answer
         finally:
             entry = self._open.get(question.key)
             if entry is not None and entry.task is asyncio.current_task():
                 del self._open[question.key]
-            self._tell()
+            self._notify()
 
-    def _tell(self) -> None:
+    def _notify(self) -> None:
         for listener in tuple(self._listeners):
             listener()
 
 
-class _Open:
+class _OpenQuestion:
     __slots__ = ("question", "task", "waiters")
 
     def __init__(self, question: Question, task: asyncio.Task[str | None]) -> None:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from backends.errors import AuthRefused, BackendError, HostKeyRefused, HostKeyUnknown, Unreachable
 from backends.ssh.hostkeys import KnownHosts, remember
 from backends.ssh.questions import YES, Answers, Question, QuestionKind
-from backends.ssh.target import Target, hop_target
+from backends.ssh.target import SshTarget, hop_target
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,7 +19,7 @@ class Refusal:
     of_hop: bool = False
 
     @property
-    def may_be_asked(self) -> bool:
+    def can_prompt(self) -> bool:
         """True if the target's own key is unknown: the hop itself asks about a hop's."""
         return isinstance(self.error, HostKeyUnknown) and not self.of_hop
 
@@ -28,48 +28,48 @@ class Refusals:
     """Refusals by target."""
 
     def __init__(self) -> None:
-        self._known: dict[Target, Refusal] = {}
+        self._by_target: dict[SshTarget, Refusal] = {}
 
-    def get(self, target: Target) -> Refusal | None:
+    def get(self, target: SshTarget) -> Refusal | None:
         """Returns the refusal that forbids new attempts; ``None`` if there is none."""
-        return self._known.get(target)
+        return self._by_target.get(target)
 
-    def note(self, target: Target, error: BackendError, *, of_hop: bool) -> bool:
+    def record(self, target: SshTarget, error: BackendError, *, of_hop: bool) -> bool:
         """Records an error if it is a refusal; returns whether it is one."""
         if not isinstance(error, (AuthRefused, HostKeyRefused)):
             return False
-        self._known[target] = Refusal(error, of_hop)
+        self._by_target[target] = Refusal(error, of_hop)
         return True
 
-    def drop(self, target: Target) -> None:
+    def drop(self, target: SshTarget) -> None:
         """Permits new attempts."""
-        self._known.pop(target, None)
+        self._by_target.pop(target, None)
 
-    def passable(self, hop: Target) -> None:
+    def allow_through(self, hop: SshTarget) -> None:
         """Permits new attempts through a hop, since its login works now."""
-        for known, refusal in tuple(self._known.items()):
-            if refusal.of_hop and known.jump and hop_target(known) == hop:
-                del self._known[known]
+        for target, refusal in tuple(self._by_target.items()):
+            if refusal.of_hop and target.jump and hop_target(target) == hop:
+                del self._by_target[target]
 
-    def allow(self, target: Target | None) -> None:
+    def allow(self, target: SshTarget | None) -> None:
         """Permits new attempts at the user's request: for one target and the hops before it, or for all."""
         if target is None:
-            self._known.clear()
+            self._by_target.clear()
             return
-        ways = {(target.host, target.port), *((hop.host, hop.port) for hop in target.jump)}
-        for known in tuple(self._known):
-            if (known.host, known.port) in ways:
-                del self._known[known]
+        addresses = {(target.host, target.port), *((hop.host, hop.port) for hop in target.jump)}
+        for refused in tuple(self._by_target):
+            if (refused.host, refused.port) in addresses:
+                del self._by_target[refused]
 
 
-class Trusting:
+class HostKeyPrompter:
     """Questions about unknown host keys: one for each host and key, however many connections need it."""
 
     def __init__(self, answers: Answers, known_hosts: KnownHosts) -> None:
         self._answers, self._known_hosts = answers, known_hosts
-        self._writing = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
 
-    async def ask(self, target: Target, unknown: HostKeyUnknown, server: str) -> bool:
+    async def ask(self, target: SshTarget, unknown: HostKeyUnknown, server: str) -> bool:
         """Asks the user; returns whether the key is known now. The connection is then made anew, and checked as
         strictly as any. ``server`` is the machine's software version. Raises ``Unreachable`` where the key cannot be
         stored."""
@@ -91,7 +91,7 @@ class Trusting:
         if answer != YES:
             self._answers.decline(question.key)
             return False
-        async with self._writing:
+        async with self._write_lock:
             trusted = self._known_hosts.trust(target).keys
             if all(key.get_fingerprint() != unknown.fingerprint for key in trusted):
                 try:

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
 from backends.ssh.channels import ChannelSession
-from backends.ssh.exchange import Exchange, use_of
+from backends.ssh.exchange import Exchange, classify_request
 from backends.ssh.sessions import SessionSlot, Use
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _HIGH_WATER = 1024 * 1024
 _SOCKET_BUFFER = 512 * 1024
 #: Bytes that are kept of a command's stderr.
-_MOST_WORDS = 4096
+_MAX_STDERR_BYTES = 4096
 
 Opener = Callable[["Client"], Awaitable["SSHChannel[bytes]"]]
 """Opens a channel with the client's ``remote`` as its session; raises where that fails."""
@@ -39,7 +39,7 @@ class Client(asyncio.Protocol):
         self.transport: asyncio.Transport | None = None
         self.channel: SSHChannel[bytes] | None = None
         self.remote = _RemoteEnd(self)
-        self.words = b""
+        self.stderr = b""
         """Stderr of the command on the other side."""
         self.status: int | None = None
         """Exit code of the command, if it has ended by itself."""
@@ -48,7 +48,7 @@ class Client(asyncio.Protocol):
         self.use = Use.SHORT
         """Use of such a session: known with the first request, before which none is opened."""
         self.slot: SessionSlot | None = None
-        self._first = b""
+        self._buffered = b""
         self._ended = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -57,71 +57,71 @@ class Client(asyncio.Protocol):
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
         transport.set_write_buffer_limits(high=_HIGH_WATER)
-        made = transport.get_extra_info("socket")
-        if made is not None:
+        sock = transport.get_extra_info("socket")
+        if sock is not None:
             with contextlib.suppress(OSError):
-                made.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SOCKET_BUFFER)
-        if self._relay.counted:
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SOCKET_BUFFER)
+        if self._relay.uses_sessions:
             self.exchange = Exchange()
-            self._relay.came(self)
+            self._relay.register(self)
         else:
-            self._relay.opening(self)
+            self._relay.open_channel(self)
 
     @property
-    def waits(self) -> bool:
+    def needs_slot(self) -> bool:
         """True until it has a slot for its session."""
         return self.exchange is not None and (self.slot is None or not self.slot.held)
 
-    def opened(self, channel: SSHChannel[bytes]) -> None:
+    def attach(self, channel: SSHChannel[bytes]) -> None:
         """Connects the channel."""
         self.channel = channel
         if self.transport is None or self.transport.is_closing():
             channel.close()
             return
         self.transport.resume_reading()
-        first, self._first = self._first, b""
-        if first:
-            self.data_received(first)
+        buffered, self._buffered = self._buffered, b""
+        if buffered:
+            self.data_received(buffered)
         if self._ended:
             self.eof_received()
 
     def data_received(self, data: bytes) -> None:
         """Receives bytes from the local end."""
-        if self.exchange is not None and not self._counts(data):
+        if self.exchange is not None and not self._track_request(data):
             return
         if self.channel is not None:
             with contextlib.suppress(OSError):  # it is just being closed
                 self.channel.write(data)
         elif self.transport is not None:
-            self._first += data
+            self._buffered += data
             self.transport.pause_reading()
 
-    def _leaves(self) -> None:
+    def _mark_short(self) -> None:
         """Counts its session as short from now on: it is idle, or ends soon, and takes no room from later streams,
         though the server frees it only after a while."""
         if self.slot is not None:
             self.use = Use.SHORT
-            self.slot.turn(self.use)
+            self.slot.set_use(self.use)
 
-    def _counts(self, data: bytes) -> bool:
+    def _track_request(self, data: bytes) -> bool:
         """Tracks requests over a session of the server: the first line of each shows how long it lasts. Returns whether
         the bytes may be passed on now."""
         assert self.exchange is not None
         if self.channel is not None:
-            use = use_of(data) if self.exchange.idle else self.use
+            use = classify_request(data) if self.exchange.idle else self.use
             self.exchange.sent()
             if use is not None and use is not self.use:
                 self.use = use
-                if self.slot is None or not self.slot.turn(use):
+                if self.slot is None or not self.slot.set_use(use):
                     self.drop()
                     return False
             return True
-        self._first += data
-        use = use_of(self._first)
+        self._buffered += data
+        use = classify_request(self._buffered)
         if use is not None and self.transport is not None and self.transport.is_reading():
             self.use = use
             self.transport.pause_reading()
-            self._relay.opening(self)
+            self._relay.open_channel(self)
         return False
 
     def eof_received(self) -> bool:
@@ -130,13 +130,15 @@ class Client(asyncio.Protocol):
             with contextlib.suppress(OSError):
                 self.channel.write_eof()
             if self.use is Use.SPARE:
-                self._leaves()  # nobody reads a stream whose request they have ended
-        elif self.exchange is not None and self._first and self.transport is not None and self.transport.is_reading():
+                self._mark_short()  # nobody reads a stream whose request they have ended
+        elif (
+            self.exchange is not None and self._buffered and self.transport is not None and self.transport.is_reading()
+        ):
             self.use = Use.LONG  # no request at all
             self.transport.pause_reading()
-            self._relay.opening(self)
+            self._relay.open_channel(self)
         self._ended = True
-        return self.exchange is None or self.channel is not None or bool(self._first)
+        return self.exchange is None or self.channel is not None or bool(self._buffered)
 
     def pause_writing(self) -> None:
         """Stops the channel, since the local end takes no more for now."""
@@ -153,24 +155,24 @@ class Client(asyncio.Protocol):
         self.transport = None
         if self.channel is not None:
             self.channel.close()
-            self._leaves()
-        self._relay.gone(self)
+            self._mark_short()
+        self._relay.unregister(self)
 
-    def answered(self) -> None:
+    def on_response_complete(self) -> None:
         """Notes the end of an exchange: the connection is idle."""
-        self._leaves()
-        if self._relay.wanted():
-            self.retire()
+        self._mark_short()
+        if self._relay.has_waiters():
+            self.close_if_idle()
 
-    def retire(self) -> bool:
+    def close_if_idle(self) -> bool:
         """Ends an idle connection in good order, for another to have its session; returns whether it did."""
         transport, channel = self.transport, self.channel
         if self.exchange is None or not self.exchange.idle or transport is None or channel is None:
             return False
-        made = transport.get_extra_info("socket")
-        waiting = select.poll()
-        waiting.register(made.fileno(), select.POLLIN)
-        if waiting.poll(0):
+        sock = transport.get_extra_info("socket")
+        poller = select.poll()
+        poller.register(sock.fileno(), select.POLLIN)
+        if poller.poll(0):
             return False  # the next request has just arrived
         # Closed at once, so that no further request is sent on it.
         transport.write_eof()
@@ -178,7 +180,7 @@ class Client(asyncio.Protocol):
         channel.close()
         return True
 
-    def give_up(self) -> bool:
+    def drop_if_optional(self) -> bool:
         """Ends a dispensable stream; returns whether it was one."""
         if self.use is not Use.SPARE or self.channel is None or self.transport is None:
             return False
@@ -203,11 +205,11 @@ class _RemoteEnd(ChannelSession):
         """Receives bytes from the other side; ``datatype`` is set for stderr."""
         client = self._client
         if datatype is not None:
-            client.words = (client.words + data)[:_MOST_WORDS]
+            client.stderr = (client.stderr + data)[:_MAX_STDERR_BYTES]
         elif client.transport is not None:
             client.transport.write(data)
             if client.exchange is not None and client.exchange.received(data):
-                client.answered()
+                client.on_response_complete()
 
     def eof_received(self) -> bool:
         """Notes that the other side sends no more, but may still read."""
@@ -245,11 +247,14 @@ class Relay:
     """Listening socket; ``opener`` opens the channel of each connection."""
 
     def __init__(
-        self, opener: Opener, wanted: Callable[[], bool] = lambda: False, counts: Callable[[], bool] = lambda: False
+        self,
+        opener: Opener,
+        has_waiters: Callable[[], bool] = lambda: False,
+        needs_session: Callable[[], bool] = lambda: False,
     ) -> None:
         """``wanted`` tells whether a request waits for a session of the server, ``counts`` whether each connection
         takes one."""
-        self._opener, self.wanted, self._counts = opener, wanted, counts
+        self._opener, self.has_waiters, self._needs_session = opener, has_waiters, needs_session
         self._server: asyncio.AbstractServer | None = None
         self._clients: set[Client] = set()
         self._tasks: dict[Client, asyncio.Task[None]] = {}
@@ -262,35 +267,35 @@ class Relay:
         self._server = await loop.create_unix_server(lambda: Client(self), path)
 
     @property
-    def counted(self) -> bool:
+    def uses_sessions(self) -> bool:
         """True if each connection takes a session of the server."""
-        return self._counts()
+        return self._needs_session()
 
-    def came(self, client: Client) -> None:
+    def register(self, client: Client) -> None:
         """Registers a client that has sent nothing yet."""
         self._clients.add(client)
 
-    def opening(self, client: Client) -> None:
+    def open_channel(self, client: Client) -> None:
         """Opens a channel for a client."""
         self._clients.add(client)
         task = asyncio.get_running_loop().create_task(self._open(client))
         self._tasks[client] = task
         task.add_done_callback(lambda _: self._tasks.pop(client, None))
 
-    def gone(self, client: Client) -> None:
+    def unregister(self, client: Client) -> None:
         """Forgets a client, which no longer waits for a slot. A channel that is being opened is completed and then
         closed: an abandoned one would stay."""
         self._clients.discard(client)
-        if client in self._tasks and client.waits:
+        if client in self._tasks and client.needs_slot:
             self._tasks[client].cancel()
 
     def make_room(self) -> bool:
         """Gives up the session of an idle connection; returns whether there was one."""
-        return any(client.retire() for client in tuple(self._clients))
+        return any(client.close_if_idle() for client in tuple(self._clients))
 
-    def give_up(self) -> bool:
+    def drop_optional(self) -> bool:
         """Ends a dispensable stream; returns whether there was one."""
-        return any(client.give_up() for client in tuple(self._clients))
+        return any(client.drop_if_optional() for client in tuple(self._clients))
 
     def drop_all(self) -> None:
         """Ends all current connections; goes on listening."""
@@ -311,6 +316,6 @@ class Relay:
 
     async def _open(self, client: Client) -> None:
         try:
-            client.opened(await self._opener(client))
+            client.attach(await self._opener(client))
         except Exception:
             client.drop()  # it sees its connection end, and asks the transport's open() for the reason

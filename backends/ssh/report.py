@@ -7,7 +7,7 @@ import enum
 from msgspec import Struct
 
 from backends.errors import BackendError
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 
 class LinkPhase(enum.StrEnum):
@@ -40,7 +40,7 @@ class LoginStep(Struct, frozen=True):
 class LinkReport(Struct, frozen=True):
     """Report on an SSH connection. Times are seconds since the epoch."""
 
-    target: Target
+    target: SshTarget
     phase: LinkPhase = LinkPhase.IDLE
     since: float = 0.0
     login: str = ""
@@ -59,7 +59,7 @@ class LinkReport(Struct, frozen=True):
 class Reach(Struct, frozen=True):
     """Way to a node, or the reason why there is none."""
 
-    targets: tuple[Target, ...] = ()
+    targets: tuple[SshTarget, ...] = ()
     """All candidates, the best first; the mapping's, the host name's, the address's, through the manager."""
     link: LinkReport | None = None
     """Link of the target in use, or tried last."""
@@ -69,4 +69,4 @@ class Reach(Struct, frozen=True):
     steps: tuple[LoginStep, ...] = ()
     """Steps in order, the login's first."""
     problem: BackendError | None = None
-    passed_over: tuple[str, ...] = ()
+    skipped: tuple[str, ...] = ()

@@ -13,12 +13,12 @@ from backends import folders
 from backends.errors import TimedOut, Unreachable
 from backends.ssh import names, problems
 from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
-from backends.ssh.target import METHODS, Fact, NodeMapping, Target, mapping_of
+from backends.ssh.target import METHODS, Fact, NodeMapping, SshTarget, mapping_of
 
 #: Source of a mapping's values, in words.
 MAPPED = "your mapping"
 #: Maximum length of a jump chain: a longer one is a circle.
-_MOST_HOPS = 8
+_MAX_HOPS = 8
 _TOKEN = re.compile(r"%(.)")
 #: Parts around the host in the last hop of a ``ProxyJump``; ``%j`` stands for the host.
 _LAST_HOP = re.compile(r".*[,@/]|:\d+$|[\[\]]")
@@ -29,19 +29,19 @@ _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 class Resolution:
     """Targets of a node, the best first; empty for this node, which is never reached over SSH."""
 
-    targets: tuple[Target, ...]
+    targets: tuple[SshTarget, ...]
     mapping_name: str = ""
     """Name of the mapping that was used; empty where there is none."""
     socket: str = ""
     """Path of the engine's socket there, if the mapping has one."""
     sudo: bool | None = None
-    passed_over: tuple[str, ...] = ()
+    skipped: tuple[str, ...] = ()
     """Sentences: names and addresses that were skipped, with the reason."""
-    chosen: bool = False
+    use_remote_context: bool = False
     """True if the docker command there chooses the engine, as for ``docker -H ssh://``."""
 
 
-class Resolver:
+class TargetResolver:
     """Resolver that asks the mappings first, then SSH's own configuration. Remembers results until ``forget``."""
 
     def __init__(
@@ -67,9 +67,9 @@ class Resolver:
         *,
         node_id: str = "",
         manager_address: str = "",
-        here: bool = False,
-        via: Target | None = None,
-        twin: bool = False,
+        is_local: bool = False,
+        via: SshTarget | None = None,
+        duplicate_name: bool = False,
     ) -> Resolution:
         """Resolves a node of the swarm.
 
@@ -79,78 +79,78 @@ class Resolver:
         are not reachable directly. A setting of one name or address that cannot be used loses that one only. Raises
         ``Unreachable`` where none is left, or the configuration of the name cannot be read.
         """
-        if here:
+        if is_local:
             return Resolution(())
         name, mapping = mapping_of(self.mappings, hostname, node_id)
-        given = mapping or NodeMapping()
-        passed: list[str] = []
-        targets: list[Target] = []
+        overrides = mapping or NodeMapping()
+        skipped: list[str] = []
+        targets: list[SshTarget] = []
         problems: list[Unreachable | TimedOut] = []
 
-        async def add(target: Awaitable[Target]) -> None:
+        async def add(target: Awaitable[SshTarget]) -> None:
             try:
                 targets.append(await target)
             except (Unreachable, TimedOut) as error:
                 if isinstance(error, BrokenConfig) and not targets:
                     raise  # the address would be tried without the guards of the name's block
                 problems.append(error)
-                passed.append(str(error))
+                skipped.append(str(error))
 
-        if given.host:
-            targets.append(await self._mapped(name, given))
+        if overrides.host:
+            targets.append(await self._from_mapping(name, overrides))
         else:
             usable = names.reachable_address(address) or names.reachable_address(manager_address)
             if (address or manager_address) and not usable:
-                passed.append(f"Its address {address or manager_address} means itself only.")
+                skipped.append(f"Its address {address or manager_address} means itself only.")
             if names.is_host(hostname):
-                await add(self._named(hostname, given, name, "the node's host name"))
+                await add(self._from_hostname(hostname, overrides, name, "the node's host name"))
             elif hostname:
-                passed.append(f"It calls itself {hostname!r}, which is no host name.")
+                skipped.append(f"It calls itself {hostname!r}, which is no host name.")
             if usable:
-                await add(self._addressed(usable, targets[0] if targets else None, given, name))
-            if twin and len(targets) > 1:
-                passed.append(f"Another node is called {hostname} too: the address is tried before the name.")
+                await add(self._from_address(usable, targets[0] if targets else None, overrides, name))
+            if duplicate_name and len(targets) > 1:
+                skipped.append(f"Another node is called {hostname} too: the address is tried before the name.")
                 targets.reverse()
         if not targets:
             if problems:
                 raise problems[0]
             raise Unreachable(
-                " ".join(passed) or "Neither a host name nor an address of this node is known.",
+                " ".join(skipped) or "Neither a host name nor an address of this node is known.",
                 hint="Set its host in the mapping.",
             )
         targets = _distinct(targets)
-        if via is not None and given.jump != "":
+        if via is not None and overrides.jump != "":
             direct = [target for target in targets if not target.jump and not target.proxy_command]
             # A jump host, too, may be reachable for the managers only.
             jumped = [target for target in targets if target.jump and not _leads_through(via, target)]
-            targets += [through(via, ways[-1]) for ways in (direct, jumped) if ways]
-        return Resolution(tuple(targets), name, given.socket, given.sudo, tuple(passed))
+            targets += [through(via, candidates[-1]) for candidates in (direct, jumped) if candidates]
+        return Resolution(tuple(targets), name, overrides.socket, overrides.sudo, tuple(skipped))
 
-    async def host(self, text: str, origin: str = "") -> Target:
+    async def host(self, text: str, origin: str = "") -> SshTarget:
         """Resolves ``[user@]host[:port]``. Raises ``Unreachable`` for anything else."""
         try:
-            hop = names.hop(text)
+            hop = names.parse_hop(text)
         except ValueError as error:
             raise Unreachable(f"{text!r} is not [user@]host[:port].", original=str(error)) from error
         return await self.login(hop.host, hop.user, hop.port, origin)
 
-    async def login(self, host: str, user: str = "", port: int = 0, origin: str = "") -> Target:
+    async def login(self, host: str, user: str = "", port: int = 0, origin: str = "") -> SshTarget:
         """Resolves a host; empty or 0 arguments are filled in from SSH's configuration. ``origin`` names the source of
         the host. Raises ``Unreachable`` for an invalid host or user."""
         if not names.is_host(host):
             raise Unreachable(f"{host!r} is no host name or address.")
-        asked = NodeMapping(host=host, user=user, port=port)
-        return await self._target(host, asked, origin or "as given", origin or "as given")
+        requested = NodeMapping(host=host, user=user, port=port)
+        return await self._target(host, requested, origin or "as given", origin or "as given")
 
-    async def _mapped(self, name: str, mapping: NodeMapping) -> Target:
+    async def _from_mapping(self, name: str, mapping: NodeMapping) -> SshTarget:
         if not names.is_host(mapping.host):
             raise Unreachable(f"The mapping of {name} names {mapping.host!r}, which is no host name or address.")
         return await self._target(mapping.host, mapping, MAPPED, MAPPED)
 
-    async def _named(self, hostname: str, mapping: NodeMapping, name: str, source: str) -> Target:
+    async def _from_hostname(self, hostname: str, mapping: NodeMapping, name: str, source: str) -> SshTarget:
         return await self._target(hostname, mapping, MAPPED if name else "", source)
 
-    async def _addressed(self, address: str, named: Target | None, mapping: NodeMapping, name: str) -> Target:
+    async def _from_address(self, address: str, named: SshTarget | None, mapping: NodeMapping, name: str) -> SshTarget:
         """Resolves an address. If a ``Host`` block matches the name, its user, port and keys apply to the address
         too."""
         if named is not None and named.origin.rpartition(", Host ")[0] and not names.is_address(named.host):
@@ -160,7 +160,7 @@ class Resolver:
 
     async def _target(
         self, host: str, mapping: NodeMapping, mapped_by: str, host_source: str, depth: int = 0
-    ) -> Target:
+    ) -> SshTarget:
         if mapping.user and not names.is_user(mapping.user):
             raise Unreachable(f"{mapping.user!r} is no user name.")
         # A mapping is laid over SSH's settings, so that both can be shown; without one SSH chooses the user (Match
@@ -169,15 +169,22 @@ class Resolver:
         settings = await self._config.settings(host, "" if mapped else mapping.user, 0 if mapped else mapping.port)
         facts: list[Fact] = []
 
-        def take(field: str, mine: str, theirs: str) -> str:
-            value, source = (mine, mapped_by) if mine else (theirs, settings.origin)
-            facts.append(Fact(field, value, source, f"{settings.origin}: {theirs}" if mine and mine != theirs else ""))
+        def choose(field: str, override: str, configured: str) -> str:
+            value, source = (override, mapped_by) if override else (configured, settings.origin)
+            facts.append(
+                Fact(
+                    field,
+                    value,
+                    source,
+                    f"{settings.origin}: {configured}" if override and override != configured else "",
+                )
+            )
             return value
 
-        real = settings.one("hostname", host)
+        real = settings.get("hostname", host)
         facts.append(Fact("host", real, settings.origin if real != host else host_source))
-        user = take("user", mapping.user, settings.one("user") or local_user())
-        port = int(take("port", str(mapping.port or ""), settings.one("port", "22")))
+        user = choose("user", mapping.user, settings.get("user") or local_user())
+        port = int(choose("port", str(mapping.port or ""), settings.get("port", "22")))
         if not names.is_host(real) or not names.is_user(user):
             raise Unreachable(f"{user}@{real} of {settings.origin} is no login.")
         expand = self._expander(settings, host, real, user, port)
@@ -189,77 +196,81 @@ class Resolver:
                 mapped_by if mapping.jump is not None else settings.origin,
             )
         )
-        keys = (expand(mapping.key),) if mapping.key else tuple(map(expand, settings.several("identityfile")))
+        keys = (expand(mapping.key),) if mapping.key else tuple(map(expand, settings.get_all("identityfile")))
         if mapping.key:
             facts.append(Fact("key", mapping.key, mapped_by))
         specific = ", Host " in settings.origin
-        command = settings.one("proxycommand")
-        return Target(
+        command = settings.get("proxycommand")
+        return SshTarget(
             host=real,
             user=user,
             port=port,
             keys=keys,
-            certificates=() if mapping.key else tuple(map(expand, settings.several("certificatefile"))),
+            certificates=() if mapping.key else tuple(map(expand, settings.get_all("certificatefile"))),
             agent=self._agent(settings, expand),
-            keys_only=bool(mapping.key) or settings.says("identitiesonly", False),
+            keys_only=bool(mapping.key) or settings.get_bool("identitiesonly", False),
             methods=_methods(settings),
-            batch=settings.says("batchmode", False),
+            batch=settings.get_bool("batchmode", False),
             jump=jump,
             proxy_command=expand.tokens(command) if command and not jump and mapping.jump is None else "",
-            known_hosts=tuple(map(expand, settings.several("userknownhostsfile"))),
-            system_known_hosts=settings.several("globalknownhostsfile"),
-            revoked_keys=tuple(map(expand, settings.several("revokedhostkeys"))),
-            host_key_alias=settings.one("hostkeyalias"),
-            hash_known_hosts=settings.says("hashknownhosts", False),
-            family={"inet": socket.AF_INET, "inet6": socket.AF_INET6}.get(settings.one("addressfamily"), 0),
+            known_hosts=tuple(map(expand, settings.get_all("userknownhostsfile"))),
+            system_known_hosts=settings.get_all("globalknownhostsfile"),
+            revoked_keys=tuple(map(expand, settings.get_all("revokedhostkeys"))),
+            host_key_alias=settings.get("hostkeyalias"),
+            hash_known_hosts=settings.get_bool("hashknownhosts", False),
+            family={"inet": socket.AF_INET, "inet6": socket.AF_INET6}.get(settings.get("addressfamily"), 0),
             ciphers=_algorithms(settings, "Ciphers", real),
             macs=_algorithms(settings, "MACs", real),
             exchanges=_algorithms(settings, "KexAlgorithms", real),
             host_key_types=_algorithms(settings, "HostKeyAlgorithms", real),
-            limit=float(settings.one("connecttimeout", "0")) if settings.one("connecttimeout", "0").isdigit() else 0.0,
+            limit=float(settings.get("connecttimeout", "0")) if settings.get("connecttimeout", "0").isdigit() else 0.0,
             origin=settings.origin if specific else mapped_by or host_source,
             facts=tuple(facts),
         )
 
     async def _jump(
         self, mapping: NodeMapping, settings: SshSettings, expand: _Expander, depth: int
-    ) -> tuple[Target, ...]:
+    ) -> tuple[SshTarget, ...]:
         """Resolves the chain, each hop to a target of its own; only the first hop's own configuration may add hops
         before."""
-        text = expand.tokens(settings.one("proxyjump") if mapping.jump is None else mapping.jump)
+        text = expand.tokens(settings.get("proxyjump") if mapping.jump is None else mapping.jump)
         try:
-            chain = names.hops(text)
+            chain = names.parse_hops(text)
         except ValueError as error:
             raise Unreachable(f"The jump {text!r} is not [user@]host[:port],….", original=str(error)) from error
-        if chain and depth >= _MOST_HOPS:
+        if chain and depth >= _MAX_HOPS:
             raise Unreachable(f"The jump hosts lead in a circle: {text}.", hint="See ProxyJump in ~/.ssh/config.")
-        made: list[Target] = []
+        resolved: list[SshTarget] = []
         for number, hop in enumerate(chain):
-            asked = NodeMapping(user=hop.user, port=hop.port, jump=None if number == 0 else "")
-            target = await self._target(hop.host, asked, "the jump", "the jump", depth + 1)
-            made += [*target.jump, replace(target, jump=())]
-        return tuple(made)
+            requested = NodeMapping(user=hop.user, port=hop.port, jump=None if number == 0 else "")
+            target = await self._target(hop.host, requested, "the jump", "the jump", depth + 1)
+            resolved += [*target.jump, replace(target, jump=())]
+        return tuple(resolved)
 
     def _agent(self, settings: SshSettings, expand: _Expander) -> str:
-        said = " ".join(settings.values.get("identityagent", ()))
-        if not said or said == "SSH_AUTH_SOCK":
+        configured = " ".join(settings.values.get("identityagent", ()))
+        if not configured or configured == "SSH_AUTH_SOCK":
             return self._environ.get("SSH_AUTH_SOCK", "")
-        if said.lower() == "none":
+        if configured.lower() == "none":
             return ""
-        return self._environ.get(said[1:], "") if said.startswith("$") and said[1:2] != "{" else expand(said)
+        return (
+            self._environ.get(configured[1:], "")
+            if configured.startswith("$") and configured[1:2] != "{"
+            else expand(configured)
+        )
 
-    def _expander(self, settings: SshSettings, asked: str, host: str, user: str, port: int) -> _Expander:
+    def _expander(self, settings: SshSettings, alias: str, host: str, user: str, port: int) -> _Expander:
         local = socket.gethostname()
-        jump = _LAST_HOP.sub("", settings.one("proxyjump"))
+        jump = _LAST_HOP.sub("", settings.get("proxyjump"))
         tokens = {
             "%": "%",
             "d": str(self._config.home),
             "h": host,
             "i": str(os.getuid()),
-            "k": settings.one("hostkeyalias", asked),
+            "k": settings.get("hostkeyalias", alias),
             "L": local.partition(".")[0],
             "l": local,
-            "n": asked,
+            "n": alias,
             "p": str(port),
             "r": user,
             "u": local_user(),
@@ -279,7 +290,7 @@ class _Expander:
         if text == "~" or text.startswith("~/"):
             text = self._home + text[1:]
         elif text.startswith("~"):
-            text = folders.whole(text)
+            text = folders.expand(text)
         return self.tokens(_VARIABLE.sub(lambda m: self._environ.get(m[1], m[0]), text))
 
     def tokens(self, text: str) -> str:
@@ -290,45 +301,45 @@ class _Expander:
 
 def _methods(settings: SshSettings) -> tuple[str, ...]:
     allowed = {
-        "publickey": settings.one("pubkeyauthentication", "yes").lower() != "no",
-        "keyboard-interactive": settings.says("kbdinteractiveauthentication", True),
-        "password": settings.says("passwordauthentication", True),
+        "publickey": settings.get("pubkeyauthentication", "yes").lower() != "no",
+        "keyboard-interactive": settings.get_bool("kbdinteractiveauthentication", True),
+        "password": settings.get_bool("passwordauthentication", True),
     }
-    wanted = _listed(settings, "preferredauthentications") or METHODS
-    return tuple(method for method in wanted if allowed.get(method, False))
+    preferred = _split_option(settings, "preferredauthentications") or METHODS
+    return tuple(method for method in preferred if allowed.get(method, False))
 
 
 def _algorithms(settings: SshSettings, option: str, host: str) -> tuple[str, ...]:
     """Returns a list of algorithms; empty where it is not set. Raises ``Unreachable`` where it excludes all."""
-    wanted = _listed(settings, option.lower())
-    if not wanted and option.lower() in settings.values:
+    configured = _split_option(settings, option.lower())
+    if not configured and option.lower() in settings.values:
         raise problems.no_algorithm(host, option, ())
-    return wanted
+    return configured
 
 
-def _listed(settings: SshSettings, name: str) -> tuple[str, ...]:
-    return tuple(part for part in settings.one(name).split(",") if part)
+def _split_option(settings: SshSettings, name: str) -> tuple[str, ...]:
+    return tuple(part for part in settings.get(name).split(",") if part)
 
 
-def _distinct(targets: list[Target]) -> list[Target]:
-    kept: list[Target] = []
+def _distinct(targets: list[SshTarget]) -> list[SshTarget]:
+    distinct: list[SshTarget] = []
     for target in targets:
-        if all((target.host, target.port, target.user) != (k.host, k.port, k.user) for k in kept):
-            kept.append(target)
-    return kept
+        if all((target.host, target.port, target.user) != (k.host, k.port, k.user) for k in distinct):
+            distinct.append(target)
+    return distinct
 
 
-def _leads_through(via: Target, target: Target) -> bool:
+def _leads_through(via: SshTarget, target: SshTarget) -> bool:
     """Tells whether its jumps begin at that machine anyway."""
     logins = [(hop.host, hop.port) for hop in target.jump]
     return (via.host, via.port) in logins
 
 
-def through(via: Target, target: Target) -> Target:
+def through(via: SshTarget, target: SshTarget) -> SshTarget:
     """Returns the target with another one before it, the way to the swarm; if it has jumps of its own, the first of
     them gets it."""
     facts = tuple(fact for fact in target.facts if fact.field != "jump")
     hops = (replace(via, jump=()), *target.jump)
     also = ", ".join(str(hop) for hop in target.jump) or "directly"
-    made = Fact("jump", ", ".join(str(hop) for hop in hops), "the way to the swarm", also)
-    return replace(target, jump=(*via.jump, *hops), facts=(*facts, made))
+    jump_fact = Fact("jump", ", ".join(str(hop) for hop in hops), "the way to the swarm", also)
+    return replace(target, jump=(*via.jump, *hops), facts=(*facts, jump_fact))

@@ -16,9 +16,9 @@ from backends.errors import Unreachable
 #: Default limit of sshd (sshd_config(5)).
 DEFAULT_LIMIT = 10
 #: Seconds until a closed session's slot is free: some 350 ms on the server.
-LAG = 0.4
+RELEASE_DELAY = 0.4
 #: Seconds in which a stream's reader learns of its end, and the waiting session gets its slot.
-_JUST_NOW = 5.0
+_DROP_GRACE = 5.0
 
 
 class Use(StrEnum):
@@ -44,15 +44,15 @@ class SessionSlot:
         """True until it is freed."""
         return self._sessions is not None
 
-    def turn(self, use: Use) -> bool:
+    def set_use(self, use: Use) -> bool:
         """Changes the purpose of the session; returns whether that is allowed."""
         sessions = self._sessions
         if sessions is None:
             return False
         if use is not self.use:
-            if not sessions.lets_last(use):
+            if not sessions.has_room_for(use):
                 return False
-            sessions.turned(self.use, use)
+            sessions.on_use_changed(self.use, use)
             self.use = use
         return True
 
@@ -60,7 +60,7 @@ class SessionSlot:
         """Frees the slot: the session has ended, or was refused (not ``opened``)."""
         sessions, self._sessions = self._sessions, None
         if sessions is not None:
-            sessions.freed(self.use, opened)
+            sessions.on_freed(self.use, opened)
 
 
 class Sessions:
@@ -71,12 +71,12 @@ class Sessions:
         self._uses: Counter[Use] = Counter()
         self.make_room: list[Callable[[], bool]] = []
         """Called in turn when a session must wait; the first that gives up an idle one returns true."""
-        self.give_up: list[Callable[[], bool]] = []
+        self.drop_optional: list[Callable[[], bool]] = []
         """The same for dispensable streams."""
         self._waiters: list[tuple[Use, asyncio.Future[None]]] = []
         self._freed_at = float("-inf")
         self._unserved_at = float("-inf")
-        self._given_up_at = float("-inf")
+        self._dropped_at = float("-inf")
 
     @property
     def used(self) -> int:
@@ -84,7 +84,7 @@ class Sessions:
         return self._uses.total()
 
     @property
-    def wanted(self) -> bool:
+    def has_waiters(self) -> bool:
         """True while a session waits for a slot."""
         return bool(self._waiters)
 
@@ -92,31 +92,31 @@ class Sessions:
     def crowded(self) -> bool:
         """True if lasting sessions have all their slots, so that there is none for streams; or if a stream has just
         been ended for one."""
-        just_now = asyncio.get_running_loop().time() - self._given_up_at < _JUST_NOW
-        return just_now or self._uses[Use.LONG] >= self._lasting
+        just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
+        return just_dropped or self._uses[Use.LONG] >= self._long_lived_slots
 
     def starved(self, since: float) -> bool:
         """Tells whether a request found no slot since then (the loop's time), or waits for one now."""
         return self._unserved_at > since or any(use is Use.SHORT for use, _ in self._waiters)
 
     @property
-    def _lasting(self) -> int:
+    def _long_lived_slots(self) -> int:
         """Number of slots for lasting sessions."""
         return max(1, self.limit - 1)
 
-    def lets_last(self, use: Use) -> bool:
+    def has_room_for(self, use: Use) -> bool:
         """Tells whether one more session for ``use`` leaves a slot to requests."""
-        lasting = self._uses[Use.LONG] + (self._uses[Use.SPARE] if use is Use.SPARE else 0)
-        return use is Use.SHORT or lasting < self._lasting
+        long_lived = self._uses[Use.LONG] + (self._uses[Use.SPARE] if use is Use.SPARE else 0)
+        return use is Use.SHORT or long_lived < self._long_lived_slots
 
     async def take(self, use: Use = Use.SHORT) -> SessionSlot:
         """Waits for a slot, first come first served, and takes it. Raises ``Unreachable`` at once for a dispensable
         stream that would take the last slot."""
-        while self.used >= self.limit or not self.lets_last(use):
-            if use is Use.SPARE and not self.lets_last(use):
+        while self.used >= self.limit or not self.has_room_for(use):
+            if use is Use.SPARE and not self.has_room_for(use):
                 raise Unreachable("The server allows no more sessions.")
-            if self.used >= self.limit and not any(give() for give in tuple(self.make_room)):
-                self._thin_out(self._lasting - (use is Use.LONG and self.lets_last(use)))
+            if self.used >= self.limit and not any(release() for release in tuple(self.make_room)):
+                self._drop_excess(self._long_lived_slots - (use is Use.LONG and self.has_room_for(use)))
             waiter = asyncio.get_running_loop().create_future()
             self._waiters.append((use, waiter))
             try:
@@ -127,30 +127,30 @@ class Sessions:
                     if use is Use.SHORT:
                         self._unserved_at = asyncio.get_running_loop().time()
                 else:
-                    self._next()  # it was our turn, and we leave: the next one's
+                    self._wake_next()  # it was our turn, and we leave: the next one's
                 raise
         self._uses[use] += 1
-        self._thin_out(self._lasting)
+        self._drop_excess(self._long_lived_slots)
         return SessionSlot(self, use)
 
-    def turned(self, old: Use, new: Use) -> None:
+    def on_use_changed(self, old: Use, new: Use) -> None:
         """Called by ``SessionSlot.turn``."""
         self._uses[old] -= 1
         self._uses[new] += 1
-        self._thin_out(self._lasting)
-        self._next()
+        self._drop_excess(self._long_lived_slots)
+        self._wake_next()
 
-    def freed(self, use: Use, opened: bool) -> None:
+    def on_freed(self, use: Use, opened: bool) -> None:
         """Called by ``SessionSlot.free``."""
         self._uses[use] -= 1
         if opened:
             self._freed_at = asyncio.get_running_loop().time()
-        self._next()
+        self._wake_next()
 
-    def refused(self) -> bool:
+    def on_refused(self) -> bool:
         """Learns the limit, since the server has refused one more than ``used``. Returns whether waiting can help: not
         where it allows none at all."""
-        settled = asyncio.get_running_loop().time() - self._freed_at > 2 * LAG
+        settled = asyncio.get_running_loop().time() - self._freed_at > 2 * RELEASE_DELAY
         if settled and self.used > 0:
             self.limit = self.used
         return self.used > 0 or not settled
@@ -158,20 +158,20 @@ class Sessions:
     def reset(self) -> None:
         """Forgets the limit for a new connection, whose server may have another one."""
         self.limit = DEFAULT_LIMIT
-        self._next()
+        self._wake_next()
 
-    def _thin_out(self, most: int) -> None:
+    def _drop_excess(self, max_sessions: int) -> None:
         """Ends dispensable streams if lasting sessions leave no slot to requests."""
         spare = self._uses[Use.SPARE]
-        too_many = spare > 0 and self._uses[Use.LONG] + spare > most
-        if too_many and any(give() for give in tuple(self.give_up)):
-            self._given_up_at = asyncio.get_running_loop().time()
+        too_many = spare > 0 and self._uses[Use.LONG] + spare > max_sessions
+        if too_many and any(drop() for drop in tuple(self.drop_optional)):
+            self._dropped_at = asyncio.get_running_loop().time()
 
-    def _next(self) -> None:
+    def _wake_next(self) -> None:
         """Wakes the first waiter for which there is a slot, and streams that will find none."""
         for use, waiter in tuple(self._waiters):
-            lets = self.lets_last(use)
-            if (self.used < self.limit and lets) or (use is Use.SPARE and not lets):
+            has_room = self.has_room_for(use)
+            if (self.used < self.limit and has_room) or (use is Use.SPARE and not has_room):
                 self._waiters.remove((use, waiter))
                 if not waiter.done():
                     waiter.set_result(None)

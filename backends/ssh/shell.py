@@ -16,9 +16,9 @@ from backends.api import Completed
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.channels import ChannelSession, open_session
-from backends.ssh.pool import Pool, SshLink
+from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.sessions import Use
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientChannel
@@ -31,9 +31,9 @@ DEFAULT_CAP = 256 * 1024
 class Collector(ChannelSession):
     """Buffer of a command's output, with a limit for each stream."""
 
-    def __init__(self, cap: int = DEFAULT_CAP, enough: bytes | None = None) -> None:
+    def __init__(self, cap: int = DEFAULT_CAP, until: bytes | None = None) -> None:
         """``enough`` ends the waiting as soon as stdout contains it."""
-        self._cap, self._enough = cap, enough
+        self._cap, self._until = cap, until
         self._streams = (bytearray(), bytearray())
         self.skipped = 0
         self.status: int | None = None
@@ -53,7 +53,7 @@ class Collector(ChannelSession):
         room = self._cap - len(stream)
         stream += data[:room]
         self.skipped += max(0, len(data) - room)
-        if self._enough is not None and datatype is None and self._enough in stream:
+        if self._until is not None and datatype is None and self._until in stream:
             self._finish(None)
 
     def exit_status_received(self, status: int) -> None:
@@ -81,13 +81,13 @@ async def run(
     """Runs ``command`` in the login shell there. Raises ``TimedOut`` after ``limit`` seconds, else the connection's
     error; a command that fails is no error."""
     collector = Collector(cap)
-    await ask(link, command, collector, stdin=stdin, limit=limit, end_input=True)
+    await run_collecting(link, command, collector, stdin=stdin, limit=limit, end_input=True)
     if collector.status is None:
         raise Disconnected(f"The connection to {link.target.host} ended before the command did.")
     return Completed(collector.status, collector.stdout, collector.stderr, collector.skipped)
 
 
-async def ask(
+async def run_collecting(
     link: SshLink, command: str, collector: Collector, *, stdin: bytes, limit: float, end_input: bool
 ) -> None:
     """Runs ``command`` until the collector is done, then ends it."""
@@ -130,11 +130,11 @@ class SshShell(ChannelSession):
         self._link, self._command, self._stack = link, command, stack
         self._channel: SSHClientChannel[bytes] | None = None
         self._pieces: deque[bytes] = deque()
-        self._waiting = 0
-        self._stopped = False
+        self._buffered_bytes = 0
+        self._paused = False
         self._arrived = asyncio.Event()
-        self._room = asyncio.Event()
-        self._room.set()
+        self._writable = asyncio.Event()
+        self._writable.set()
         self._ended = asyncio.Event()
         self._code: int | None = None
         self._error: Exception | None = None
@@ -151,15 +151,15 @@ class SshShell(ChannelSession):
             self._arrived.clear()
             await self._arrived.wait()
         data = self._pieces.popleft()
-        self._waiting -= len(data)
-        if self._stopped and self._waiting < _HIGH_WATER // 2 and self._channel is not None:
-            self._stopped = False
+        self._buffered_bytes -= len(data)
+        if self._paused and self._buffered_bytes < _HIGH_WATER // 2 and self._channel is not None:
+            self._paused = False
             self._channel.resume_reading()
         return data
 
     async def write(self, data: bytes) -> None:
         """Sends input; waits while the other side does not take it. Raises ``Disconnected`` once it takes no more."""
-        await self._room.wait()
+        await self._writable.wait()
         if self._channel is None or self._ended.is_set():
             raise Disconnected("The shell takes no more input: it has ended.")
         try:
@@ -218,17 +218,17 @@ class SshShell(ChannelSession):
     def data_received(self, data: bytes, datatype: int | None) -> None:
         """Receives output of either stream."""
         self._pieces.append(data)
-        self._waiting += len(data)
+        self._buffered_bytes += len(data)
         self._arrived.set()
-        if not self._stopped and self._waiting >= _HIGH_WATER and self._channel is not None:
-            self._stopped = True
+        if not self._paused and self._buffered_bytes >= _HIGH_WATER and self._channel is not None:
+            self._paused = True
             self._channel.pause_reading()
 
     def pause_writing(self) -> None:
-        self._room.clear()
+        self._writable.clear()
 
     def resume_writing(self) -> None:
-        self._room.set()
+        self._writable.set()
 
     def exit_status_received(self, status: int) -> None:
         self._code = status
@@ -238,16 +238,16 @@ class SshShell(ChannelSession):
         self._code = 128 + int(number) if number is not None else 255
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._error = exc or self._link.ended_for
+        self._error = exc or self._link.abort_reason
         self._ended.set()
         self._arrived.set()
-        self._room.set()
+        self._writable.set()
         super().connection_lost(exc)
 
 
 async def open_shell(
-    pool: Pool,
-    target: Target,
+    pool: SshPool,
+    target: SshTarget,
     *,
     command: str = "",
     size: tuple[int, int] = (80, 24),
@@ -257,7 +257,7 @@ async def open_shell(
     is (columns, rows); ``term`` empty gives it no terminal. Raises ``BackendError``."""
     async with contextlib.AsyncExitStack() as stack:
         link = await stack.enter_async_context(pool.lease(target))
-        await link.up()
+        await link.connect()
         shell = SshShell(link, (command,) if command else (), stack.pop_all())
     try:
         await shell.start(*size, term)
@@ -268,9 +268,9 @@ async def open_shell(
 
 
 async def run_on(
-    pool: Pool, target: Target, command: str, *, stdin: bytes = b"", limit: float = 30.0, cap: int = DEFAULT_CAP
+    pool: SshPool, target: SshTarget, command: str, *, stdin: bytes = b"", limit: float = 30.0, cap: int = DEFAULT_CAP
 ) -> Completed:
     """Runs one command on a machine to its end. Raises ``BackendError``; a command that fails is no error."""
     async with pool.lease(target) as link:
-        await link.up()
+        await link.connect()
         return await run(link, command, stdin=stdin, limit=limit, cap=cap)

@@ -6,7 +6,7 @@ import fnmatch
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from backends.ssh.names import written
+from backends.ssh.names import format_address
 
 #: Login methods in order, as OpenSSH does (``PreferredAuthentications``, ssh_config(5)).
 METHODS = ("publickey", "keyboard-interactive", "password")
@@ -41,7 +41,7 @@ class NodeMapping:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Target:
+class SshTarget:
     """Login on a machine. Equal ones share one connection; the sources of its values do not count."""
 
     host: str
@@ -57,7 +57,7 @@ class Target:
     methods: tuple[str, ...] = METHODS
     batch: bool = False
     """True if no question may be asked (``BatchMode``)."""
-    jump: tuple[Target, ...] = ()
+    jump: tuple[SshTarget, ...] = ()
     """Hops before it, nearest first. A hop has none of its own."""
     proxy_command: str = ""
     """Shell command whose input and output lead there, tokens expanded."""
@@ -82,13 +82,13 @@ class Target:
     facts: tuple[Fact, ...] = field(default=(), compare=False)
 
     def __str__(self) -> str:
-        return written(self.host, self.port, self.user)
+        return format_address(self.host, self.port, self.user)
 
     @property
     def url(self) -> str:
         """``ssh://user@host:port``, as ``--host`` takes it."""
         plain = ":" in self.host and self.port == 22
-        return f"ssh://{written(f'[{self.host}]' if plain else self.host, self.port, self.user)}"
+        return f"ssh://{format_address(f'[{self.host}]' if plain else self.host, self.port, self.user)}"
 
     @property
     def via(self) -> str:
@@ -115,6 +115,6 @@ def mapping_of(mappings: Mapping[str, NodeMapping], hostname: str, node_id: str 
     return "", None
 
 
-def hop_target(target: Target) -> Target:
+def hop_target(target: SshTarget) -> SshTarget:
     """Returns the last hop before a target, with the hops before that one."""
     return replace(target.jump[-1], jump=target.jump[:-1])

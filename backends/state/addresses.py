@@ -10,7 +10,7 @@ from msgspec import Struct
 from backends.model import Container, IpamConfig, Network, Node, Service, Task
 
 #: Drivers without an address plan of their own.
-_WITHOUT = frozenset({"host", "null", "none"})
+_DRIVERS_WITHOUT_IPAM = frozenset({"host", "null", "none"})
 _SIZES = {str(bits): 1 << 32 - bits for bits in range(33)}
 
 
@@ -84,41 +84,43 @@ def address_use(
     """
     subnets = network.subnets
     subnet = next((s for s in subnets if ":" not in s), subnets[0] if subnets else "")
-    if network.driver in _WITHOUT or network.name in ("host", "none"):
+    if network.driver in _DRIVERS_WITHOUT_IPAM or network.name in ("host", "none"):
         return AddressUse(subnet, 0, None)
     virtual = sum(1 for s in services for vip in s.virtual_ips if vip.network_id == network.id)
-    standing = sum(1 for c in containers if not c.task_id and _addressed(c, network))
+    standalone = sum(1 for c in containers if not c.task_id and _has_address(c, network))
     if not network.is_swarm:
-        held = sum(1 for c in containers if c.task_id and _addressed(c, network))
-        return AddressUse(subnet, held + standing, pool_size(network.ipam.configs), 0, held, 0, standing)
+        held = sum(1 for c in containers if c.task_id and _has_address(c, network))
+        return AddressUse(subnet, held + standalone, pool_size(network.ipam.configs), 0, held, 0, standalone)
     if tasks is not None:
         live = [t for t in tasks if not t.is_over]
         held = len(live)
         # A container attached by hand has a task of its own, without a service.
-        by_hand = {t.container_id for t in live if not t.service_id}
-        standing -= sum(1 for c in containers if c.id in by_hand and not c.task_id and _addressed(c, network))
-        places = {t.node_id for t in live if t.node_id}
+        standalone_ids = {t.container_id for t in live if not t.service_id}
+        standalone -= sum(
+            1 for c in containers if c.id in standalone_ids and not c.task_id and _has_address(c, network)
+        )
+        node_ids = {t.node_id for t in live if t.node_id}
     else:
         held = sum(s.running for s in services)
-        places = {n.id for n in list(nodes.values())[: min(held, len(nodes))] if n.state == "ready"}
-    places |= {c.node_id for c in containers if c.state == "running" and c.node_id and _addressed(c, network)}
+        node_ids = {n.id for n in list(nodes.values())[: min(held, len(nodes))] if n.state == "ready"}
+    node_ids |= {c.node_id for c in containers if c.state == "running" and c.node_id and _has_address(c, network)}
     if network.ingress:
         # Every node of the swarm has a sandbox on the ingress network, with or without tasks.
-        places |= {n.id for n in nodes.values() if n.state == "ready"}
-    balancers = len(places) if network.driver == "overlay" else 0
+        node_ids |= {n.id for n in nodes.values() if n.state == "ready"}
+    balancers = len(node_ids) if network.driver == "overlay" else 0
     return AddressUse(
         subnet,
-        virtual + held + balancers + standing,
+        virtual + held + balancers + standalone,
         pool_size(network.ipam.configs),
         virtual,
         held,
         balancers,
-        standing,
+        standalone,
         tasks is None,
     )
 
 
-def _addressed(container: Container, network: Network) -> bool:
+def _has_address(container: Container, network: Network) -> bool:
     return any(
         (a.network_id == network.id or (not a.network_id and a.network == network.name)) and (a.ipv4 or a.ipv6)
         for a in container.networks

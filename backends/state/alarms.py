@@ -11,23 +11,23 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from backends.model import Event, Key, Kind, LinkState, Snapshot
+from backends.state.evaluation import services_health
 from backends.state.event_times import leader_of
 from backends.state.findings import Finding, findings
-from backends.state.judged import services_health
 from backends.state.relations import relations
 from backends.state.service_health import FAILURE_WINDOW
 from backends.state.severity import Severity
 
 #: Seconds for which an alarm must have been over before it can ring again: one that comes and goes rings once.
-REST = 60.0
+REFIRE_DELAY = 60.0
 #: Seconds after something is first read in which its troubles count as old: they are shown, and do not ring.
-FIRST = 10.0
+STARTUP_GRACE = 10.0
 #: Seconds between two looks whether an alarm is over whose figures are not read.
-_UNREAD = 5.0
+_NO_METRICS_RECHECK = 5.0
 #: Alarms that are over, at most.
-KEPT = 200
+MAX_RESOLVED = 200
 #: Ways of telling: the terminal's bell, a message on the screen, a notification of the terminal, a command.
-WAYS = ("bell", "message", "terminal", "command")
+CHANNELS = ("bell", "message", "terminal", "command")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,7 +53,7 @@ class Rule:
     """Patterns of names for which it never rings; ``*`` switches it off."""
 
     @property
-    def ways(self) -> tuple[str, ...]:
+    def channels(self) -> tuple[str, ...]:
         """Ways in which it tells."""
         return self.tell if self.tell is not None else ("bell", "message") if self.severe else ("message",)
 
@@ -61,7 +61,7 @@ class Rule:
     def is_off(self) -> bool:
         return "*" in self.off
 
-    def spares(self, name: str) -> bool:
+    def excludes(self, name: str) -> bool:
         """Tells whether it never rings for this name."""
         return any(fnmatchcase(name, pattern) for pattern in self.off)
 
@@ -99,12 +99,12 @@ class Alarm:
     """Sentence of the finding."""
     error: str = ""
     since: float
-    older: bool = False
+    start_unknown: bool = False
     """Whether it began before ``since``, nobody knows when."""
     over: float | None = None
-    rang: float | None = None
+    fired_at: float | None = None
     """When it rang; ``None`` for what waits, is muted, or was there before."""
-    before: bool = False
+    preexisting: bool = False
     """Whether it was there before anybody could know: it is shown, and does not ring."""
     due: bool = False
     """Whether it has lasted long enough to ring."""
@@ -119,7 +119,7 @@ class Alarm:
 
     @property
     def listed(self) -> bool:
-        return bool(self.why) and (self.due or self.before)
+        return bool(self.why) and (self.due or self.preexisting)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -133,16 +133,16 @@ class Alarms:
     """What is wrong, or ended a moment ago."""
     past: tuple[Alarm, ...] = ()
     """What is over, oldest first."""
-    rung: tuple[Alarm, ...] = ()
+    fired: tuple[Alarm, ...] = ()
     """Alarms that have rung with this step."""
     next: float = 0.0
     """Time at which one rings if nothing changes."""
     mutes: Mapping[AlarmId, float] = field(default_factory=dict)
     """Alarms that are silent until a time."""
     leader: str = ""
-    known: Mapping[str, float] = field(default_factory=dict)
+    first_read: Mapping[str, float] = field(default_factory=dict)
     """When the swarm (empty), and the containers of each node, were first read."""
-    found: tuple[Finding, ...] = ()
+    last_findings: tuple[Finding, ...] = ()
 
     @property
     def listed(self) -> tuple[Alarm, ...]:
@@ -154,145 +154,148 @@ class Alarms:
 
     def is_muted(self, alarm: Alarm, now: float) -> bool:
         """Tells whether an alarm is silent: it was muted, or its rule spares the name."""
-        return alarm.muted or self.mutes.get(alarm.id, 0.0) > now or self.rule_of(alarm).spares(alarm.name)
+        return alarm.muted or self.mutes.get(alarm.id, 0.0) > now or self.rule_of(alarm).excludes(alarm.name)
 
 
 def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: float) -> Alarms:
     """The next state; the same one where nothing has changed. ``events`` are those since the state before."""
-    quiet = replace(state, rung=()) if state.rung else state
+    unchanged = replace(state, fired=()) if state.fired else state
     managed = snapshot.is_manager and not snapshot.manager_problem
     if snapshot.link.state is not LinkState.LIVE or (managed and _SWARM - snapshot.listed.keys()):
-        return quiet
-    found, leader = findings(snapshot, snapshot.taken), leader_of(snapshot.nodes) or state.leader
+        return unchanged
+    current_findings, leader = findings(snapshot, snapshot.taken), leader_of(snapshot.nodes) or state.leader
     killed = [event for event in events if event.action == "oom"]
     nodes = {"", *(node for kind, node in snapshot.listed_on if kind is Kind.CONTAINER)}
-    same = found is state.found and leader == state.leader and nodes <= state.known.keys()
+    same = current_findings is state.last_findings and leader == state.leader and nodes <= state.first_read.keys()
     if same and not killed and now < state.next:
-        return quiet
-    known = {**dict.fromkeys(nodes, now), **state.known}
+        return unchanged
+    first_read = {**dict.fromkeys(nodes, now), **state.first_read}
     active = {rule.id: rule for rule in state.rules if not rule.is_off}
-    on = {alarm.id: alarm for alarm in _of_findings(found, active.values(), snapshot, known, state.current, now)}
-    if not state.known and "replicas" in active:
+    present = {
+        alarm.id: alarm
+        for alarm in _from_findings(current_findings, active.values(), snapshot, first_read, state.current, now)
+    }
+    if not state.first_read and "replicas" in active:
         # Why replicas are missing is known only once their tasks were read: until then it is old, and not listed.
         for about, health in services_health(snapshot, now).items():
-            if health.running < health.wanted and ("replicas", about) not in on:
+            if health.running < health.wanted and ("replicas", about) not in present:
                 key = Key(Kind.SERVICE, about)
-                lack = Alarm(
-                    rule="replicas", about=about, key=key, name="", severity="err", why="", since=now, before=True
+                placeholder = Alarm(
+                    rule="replicas", about=about, key=key, name="", severity="err", why="", since=now, preexisting=True
                 )
-                on[lack.id] = lack
+                present[placeholder.id] = placeholder
     if "memory" in active:
         for event in killed:
-            alarm = _killed(event, snapshot, known[""], now)
-            earlier = on.get(alarm.id)
-            on[alarm.id] = replace(alarm, times=1 + (earlier.times if earlier is not None else 0))
+            alarm = _oom_alarm(event, snapshot, first_read[""], now)
+            earlier = present.get(alarm.id)
+            present[alarm.id] = replace(alarm, times=1 + (earlier.times if earlier is not None else 0))
     if "leader" in active and state.leader not in ("", leader):
-        alarm = _leads(snapshot, leader, state.leader, now)
-        on[alarm.id] = alarm
+        alarm = _leader_alarm(snapshot, leader, state.leader, now)
+        present[alarm.id] = alarm
 
     current: dict[AlarmId, Alarm] = {}
     past = list(state.past)
-    soon = float("inf")
+    next_check = float("inf")
     for alarm in state.current.values():
-        if alarm.over is None and alarm.id not in on:
-            if _is_unread(alarm, active, snapshot):
-                soon = now + _UNREAD
+        if alarm.over is None and alarm.id not in present:
+            if _lacks_metrics(alarm, active, snapshot):
+                next_check = now + _NO_METRICS_RECHECK
             else:
                 alarm = replace(alarm, over=now)
-        if alarm.over is None or (now - alarm.over < REST and (alarm.listed or alarm.before)):
+        if alarm.over is None or (now - alarm.over < REFIRE_DELAY and (alarm.listed or alarm.preexisting)):
             current[alarm.id] = alarm
         elif alarm.listed:
             past.append(alarm)
-    rung: list[Alarm] = []
-    for id, new in on.items():
+    fired: list[Alarm] = []
+    for id, new in present.items():
         old, rule = current.get(id), active[id[0]]
-        alarm = new if old is None else _again(old, new)
-        if not alarm.before and alarm.rang is None:
-            rings = max(alarm.since + rule.wait, state.mutes.get(id, 0.0))
+        alarm = new if old is None else _merge(old, new)
+        if not alarm.preexisting and alarm.fired_at is None:
+            fires_at = max(alarm.since + rule.wait, state.mutes.get(id, 0.0))
             alarm = replace(alarm, due=now >= alarm.since + rule.wait)
-            if now < rings:
-                soon = min(soon, rings)
-            elif not alarm.muted and not rule.spares(alarm.name):
+            if now < fires_at:
+                next_check = min(next_check, fires_at)
+            elif not alarm.muted and not rule.excludes(alarm.name):
                 cause = current.get((rule.cause, alarm.about))
-                told = cause.rang if cause is not None else None
-                alarm = replace(alarm, rang=told or now)
-                if told is None:
-                    rung.append(alarm)
+                cause_fired_at = cause.fired_at if cause is not None else None
+                alarm = replace(alarm, fired_at=cause_fired_at or now)
+                if cause_fired_at is None:
+                    fired.append(alarm)
         current[id] = alarm
-    kept = {*current, *[alarm.id for alarm in past[-KEPT:]]}
+    retained = {*current, *[alarm.id for alarm in past[-MAX_RESOLVED:]]}
     return replace(
         state,
-        failures={id: words for id, words in state.failures.items() if id in kept},
+        failures={id: error for id, error in state.failures.items() if id in retained},
         mutes={id: until for id, until in state.mutes.items() if until > now},
         current=current,
-        past=tuple(past[-KEPT:]),
-        rung=tuple(rung),
-        next=soon,
+        past=tuple(past[-MAX_RESOLVED:]),
+        fired=tuple(fired),
+        next=next_check,
         leader=leader,
-        known=known,
-        found=found,
+        first_read=first_read,
+        last_findings=current_findings,
     )
 
 
 def mute(state: Alarms, alarm: Alarm, until: float | None = None) -> Alarms:
     """Silences an alarm until a time, else until it is over; a time that has passed ends that."""
-    if (known := state.current.get(alarm.id)) is not None:
-        state = replace(state, current={**state.current, alarm.id: replace(known, muted=until is None)})
+    if (existing := state.current.get(alarm.id)) is not None:
+        state = replace(state, current={**state.current, alarm.id: replace(existing, muted=until is None)})
     return replace(state, mutes={**state.mutes, alarm.id: until or 0.0}, next=0.0)
 
 
-def _is_unread(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) -> bool:
+def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) -> bool:
     """Tells whether an alarm rests on figures of a node that is not read just now: nobody knows whether it is over."""
     check = rules[alarm.rule].check if alarm.rule in rules else ""
-    found = snapshot.containers.get(alarm.about) or snapshot.tasks.get(alarm.about)
-    load = snapshot.load.get(found.node_id if found is not None else alarm.about)
+    subject = snapshot.containers.get(alarm.about) or snapshot.tasks.get(alarm.about)
+    load = snapshot.load.get(subject.node_id if subject is not None else alarm.about)
     return load is not None and ((check == "disk" and not load.disk) or (check == "load" and not load.at))
 
 
-def _again(old: Alarm, new: Alarm) -> Alarm:
+def _merge(old: Alarm, new: Alarm) -> Alarm:
     """An alarm that goes on, or has come back, in the words of now. One that has become an error is a new one."""
     if not old.why:
         return new
     if new.severity == "err" != old.severity:
-        return replace(new, since=old.since, before=False, muted=old.muted)
-    came = old.over is not None
-    if not came and (old.why, old.error) == (new.why, new.error):
+        return replace(new, since=old.since, preexisting=False, muted=old.muted)
+    recurred = old.over is not None
+    if not recurred and (old.why, old.error) == (new.why, new.error):
         return old
-    words = {name: getattr(new, name) for name in ("key", "name", "why", "error", "over")}
-    return replace(old, times=old.times + came * new.times, **words)
+    updates = {name: getattr(new, name) for name in ("key", "name", "why", "error", "over")}
+    return replace(old, times=old.times + recurred * new.times, **updates)
 
 
-def _of_findings(
-    found: Iterable[Finding],
+def _from_findings(
+    current_findings: Iterable[Finding],
     rules: Iterable[Rule],
     snapshot: Snapshot,
-    known: Mapping[str, float],
+    first_read: Mapping[str, float],
     current: Mapping[AlarmId, Alarm],
     now: float,
 ) -> Iterator[Alarm]:
     by_check = {rule.check: rule for rule in rules if rule.check}
-    for one in found:
-        rule = by_check.get(one.check)
-        if rule is None or one.severity not in (("err",) if rule.only_errors else ("err", "warn")):
+    for finding in current_findings:
+        rule = by_check.get(finding.check)
+        if rule is None or finding.severity not in (("err",) if rule.only_errors else ("err", "warn")):
             continue
-        container = snapshot.containers.get(one.key.id)
+        container = snapshot.containers.get(finding.key.id)
         # How many addresses are taken is known better with each node that tells its containers.
-        read = known.get(container.node_id if container else "", now)
-        before = now - (max(known.values()) if one.kind is Kind.NETWORK else read) < FIRST
-        if (old := current.get((rule.id, one.key.id))) is not None and not old.why:
-            before = True
-        began = (one.since or _oldest_failure(one.key, snapshot, now)) if before else now
+        read = first_read.get(container.node_id if container else "", now)
+        preexisting = now - (max(first_read.values()) if finding.kind is Kind.NETWORK else read) < STARTUP_GRACE
+        if (old := current.get((rule.id, finding.key.id))) is not None and not old.why:
+            preexisting = True
+        started = (finding.since or _oldest_failure(finding.key, snapshot, now)) if preexisting else now
         yield Alarm(
             rule=rule.id,
-            about=one.key.id,
-            key=one.key,
-            name=one.name,
-            severity=one.severity,
-            why=one.sentence,
-            error=one.error,
-            since=min(began or now, now),
-            older=before and one.since is None,
-            before=before,
+            about=finding.key.id,
+            key=finding.key,
+            name=finding.name,
+            severity=finding.severity,
+            why=finding.message,
+            error=finding.error,
+            since=min(started or now, now),
+            start_unknown=preexisting and finding.since is None,
+            preexisting=preexisting,
         )
 
 
@@ -304,27 +307,27 @@ def _oldest_failure(key: Key, snapshot: Snapshot, now: float) -> float | None:
     return min(failed, default=None)
 
 
-def _killed(event: Event, snapshot: Snapshot, began: float, now: float) -> Alarm:
+def _oom_alarm(event: Event, snapshot: Snapshot, first_read: float, now: float) -> Alarm:
     """A container that the kernel has killed; of a service the same alarm for all of its tasks, which are new each
     time."""
     service = event.attributes.get("com.docker.swarm.service.id", "")
     at = min(event.at, now)
-    known = snapshot.services.get(service)
+    owner = snapshot.services.get(service)
     name = relations(snapshot).short_name(event.name, event.attributes.get("com.docker.swarm.task.id", ""))
     return Alarm(
         rule="memory",
         about=service or event.id,
         key=Key(Kind.SERVICE, service) if service else Key(Kind.CONTAINER, event.id),
-        name=known.name if known is not None else name,
+        name=owner.name if owner is not None else name,
         severity="err",
         why="the kernel killed a process of it for memory",
         since=at,
         over=at,
-        before=at - began < FIRST,
+        preexisting=at - first_read < STARTUP_GRACE,
     )
 
 
-def _leads(snapshot: Snapshot, leader: str, before: str, now: float) -> Alarm:
-    node, old = snapshot.nodes[leader], snapshot.nodes.get(before)
-    why = f"is leader now, after {old.name if old is not None else before[:12]}"
+def _leader_alarm(snapshot: Snapshot, leader: str, previous: str, now: float) -> Alarm:
+    node, old = snapshot.nodes[leader], snapshot.nodes.get(previous)
+    why = f"is leader now, after {old.name if old is not None else previous[:12]}"
     return Alarm(rule="leader", about="", key=node.key, name=node.name, severity="warn", why=why, since=now, over=now)

@@ -45,8 +45,8 @@ class Constraint(Struct, frozen=True):
 def parse_constraint(text: str) -> Constraint | None:
     """Parses ``key==value`` or ``key!=value``; returns ``None`` for anything else."""
     for operator in ("==", "!="):
-        key, found, value = text.partition(operator)
-        if found:
+        key, separator, value = text.partition(operator)
+        if separator:
             return Constraint(key.strip(), operator == "==", value.strip())
     return None
 
@@ -55,7 +55,7 @@ def satisfies(node: Node, constraint: Constraint) -> bool:
     """Tells whether the scheduler finds that ``node`` meets ``constraint``."""
     key, lower = constraint.key, constraint.key.lower()
     if lower == "node.ip":
-        return _address(node.address, constraint.value) is constraint.equal
+        return _matches_address(node.address, constraint.value) is constraint.equal
     for prefix, labels in (("node.labels.", node.labels), ("engine.labels.", node.engine_labels)):
         if lower.startswith(prefix):
             return (labels.get(key[len(prefix) :], "").casefold() == constraint.value.casefold()) is constraint.equal
@@ -71,11 +71,11 @@ def satisfies(node: Node, constraint: Constraint) -> bool:
     return (facts[lower].casefold() == constraint.value.casefold()) is constraint.equal
 
 
-def _address(address: str, wanted: str) -> bool:
+def _matches_address(address: str, expected: str) -> bool:
     try:
-        if "/" in wanted:
-            return ip_address(address) in ip_network(wanted, strict=False)
-        return ip_address(address) == ip_address(wanted)
+        if "/" in expected:
+            return ip_address(address) in ip_network(expected, strict=False)
+        return ip_address(address) == ip_address(expected)
     except ValueError:
         return False
 
@@ -93,12 +93,12 @@ def platform_fits(node: Node, platforms: tuple[str, ...]) -> bool:
         architecture = architecture.partition("/")[0]
         if system and system.lower() != node.os.lower():
             continue
-        if architecture and _plain(architecture) != _plain(node.architecture):
+        if architecture and _normalize_architecture(architecture) != _normalize_architecture(node.architecture):
             continue
         return True
     return False
 
 
-def _plain(architecture: str) -> str:
+def _normalize_architecture(architecture: str) -> str:
     lower = architecture.lower()
     return _ARCHITECTURES.get(lower, lower)

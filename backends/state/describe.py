@@ -22,7 +22,7 @@ class ContainerLookup(Protocol):
         """Containers by id."""
 
 
-_Said = tuple[str, str]
+_Description = tuple[str, str]
 """(severity, text)"""
 
 _ENGINE = EventSource.ENGINE
@@ -40,14 +40,14 @@ _SIGNALS = {
 _GOOD = frozenset({"running", "complete", "ready", "reachable", "active", "completed", "healthy"})
 _BAD = frozenset({"failed", "rejected", "down", "unreachable"})
 _DOUBTFUL = frozenset({"unknown", "disconnected"})
-_WORSE = ("", "ok", "chg", "warn", "err")
+_SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
-def describe(event: Event, known: ContainerLookup, ahead: float = 0.0) -> Event:
+def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
     """Fills in ``severity`` and ``text``, judged by the state just before the event. Returns events that have a text
     already (derived ones, marks) and everyday ones unchanged, but for ``ahead``, the offset of their clock."""
-    tell = _TELL.get(event.type) if event.source is _ENGINE and not event.text else None
-    level, text = tell(event, known) if tell is not None else ("", "")
+    describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
+    level, text = describer(event, lookup) if describer is not None else ("", "")
     if not level and not text:
         return replace(event, ahead=ahead) if ahead else event
     return replace(event, severity=level, text=text, ahead=ahead or event.ahead)
@@ -58,7 +58,7 @@ def base_action(event: Event) -> str:
     return event.action.partition(":")[0]
 
 
-def _container(event: Event, known: ContainerLookup) -> _Said:
+def _container(event: Event, lookup: ContainerLookup) -> _Description:
     action, _, rest = event.action.partition(":")
     attributes = event.attributes
     match action:
@@ -85,7 +85,7 @@ def _container(event: Event, known: ContainerLookup) -> _Said:
             return "err", "out of memory"
         case "health_status":
             new = rest.strip()
-            before = known.containers.get(event.id)
+            before = lookup.containers.get(event.id)
             old = before.health if before is not None else ""
             level = {"healthy": "ok", "unhealthy": "err"}.get(new, "chg")
             return level, f"{old} → {new}" if old and old != new else new
@@ -101,13 +101,13 @@ def _container(event: Event, known: ContainerLookup) -> _Said:
     return "", ""
 
 
-def _network(event: Event, known: ContainerLookup) -> _Said:
+def _network(event: Event, lookup: ContainerLookup) -> _Description:
     action = base_action(event)
     if action in ("connect", "disconnect"):
         container = event.attributes.get("container", "")
-        found = known.containers.get(container)
-        who = found.name if found is not None else container[:12]
-        return ("ok" if action == "connect" else ""), who
+        details = lookup.containers.get(container)
+        name = details.name if details is not None else container[:12]
+        return ("ok" if action == "connect" else ""), name
     if action == "create":
         return "ok", event.attributes.get("type", "")
     return "", ""
@@ -123,7 +123,7 @@ def _changes(event: Event, names: tuple[str, ...]) -> list[tuple[str, str, str]]
     ]
 
 
-_ROLLOUTS: dict[str, _Said] = {
+_ROLLOUTS: dict[str, _Description] = {
     "updating": ("chg", "update started"),
     "paused": ("err", "update paused"),
     "completed": ("ok", "update completed"),
@@ -133,7 +133,7 @@ _ROLLOUTS: dict[str, _Said] = {
 }
 
 
-def _service(event: Event, known: ContainerLookup) -> _Said:
+def _service(event: Event, lookup: ContainerLookup) -> _Description:
     action = base_action(event)
     if action == "create":
         return "ok", ""
@@ -146,12 +146,12 @@ def _service(event: Event, known: ContainerLookup) -> _Said:
         elif name == "replicas":
             parts.append(f"replicas {old} → {new}")
         else:
-            level, words = _ROLLOUTS.get(new, ("chg", new.replace("_", " ")))
-            parts.append(words)
+            level, text = _ROLLOUTS.get(new, ("chg", new.replace("_", " ")))
+            parts.append(text)
     return level, ", ".join(parts)
 
 
-def _node(event: Event, known: ContainerLookup) -> _Said:
+def _node(event: Event, lookup: ContainerLookup) -> _Description:
     action = base_action(event)
     if action == "create":
         return "ok", "joined"
@@ -169,34 +169,34 @@ def _node(event: Event, known: ContainerLookup) -> _Said:
             parts.append(f"{old} → {new}" if old else new)
         good = new in _GOOD or (name, new) == ("leader", "true")
         level = "err" if new in _BAD else "warn" if new in _DOUBTFUL else "ok" if good else "chg"
-        worst = max(worst, level, key=_WORSE.index)
+        worst = max(worst, level, key=_SEVERITY_ORDER.index)
     return worst, ", ".join(parts)
 
 
-def _image(event: Event, known: ContainerLookup) -> _Said:
+def _image(event: Event, lookup: ContainerLookup) -> _Description:
     return ("ok" if base_action(event) in ("pull", "load", "import") else ""), ""
 
 
-def _storage(event: Event, known: ContainerLookup) -> _Said:
+def _storage(event: Event, lookup: ContainerLookup) -> _Description:
     action = base_action(event)
     if action == "create":
         return "ok", event.attributes.get("driver", "")
     if action in ("mount", "unmount"):
         container = event.attributes.get("container", "")
-        found = known.containers.get(container)
-        return "", found.name if found is not None else container[:12]
+        details = lookup.containers.get(container)
+        return "", details.name if details is not None else container[:12]
     return "", ""
 
 
-def _daemon(event: Event, known: ContainerLookup) -> _Said:
+def _daemon(event: Event, lookup: ContainerLookup) -> _Description:
     return ("warn" if base_action(event) == "shutdown" else "chg"), ""
 
 
-def _plugin(event: Event, known: ContainerLookup) -> _Said:
+def _plugin(event: Event, lookup: ContainerLookup) -> _Description:
     return ("warn" if base_action(event) in ("disable", "remove") else "chg"), ""
 
 
-_TELL: dict[str, Callable[[Event, ContainerLookup], _Said]] = {
+_DESCRIBERS: dict[str, Callable[[Event, ContainerLookup], _Description]] = {
     "container": _container,
     "network": _network,
     "service": _service,

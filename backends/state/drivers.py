@@ -27,16 +27,16 @@ def purpose(driver: str) -> str:
 
 
 #: Drivers that keep the log on the node, where the engine can read it.
-KEEPING = ("json-file", "local", "journald")
+LOCAL_LOG_DRIVERS = ("json-file", "local", "journald")
 #: First version (20.10) in which an engine caches the log of all other drivers but ``none``.
-_COPIES_SINCE = (20, 10)
+_DUAL_LOGGING_SINCE = (20, 10)
 
 
 def readable(driver: str, options: Mapping[str, str] | None = None, version: str = "") -> bool:
     """Tells whether a log written with ``driver`` can be read; an engine of unknown version counts as a newer one."""
-    if driver in ("", *KEEPING):
+    if driver in ("", *LOCAL_LOG_DRIVERS):
         return True
-    old = is_older(version, _COPIES_SINCE)
+    old = is_older(version, _DUAL_LOGGING_SINCE)
     # Go's strconv.ParseBool accepts the same values.
     disabled = (options or {}).get("cache-disabled", "") in ("1", "t", "T", "true", "TRUE", "True")
     return driver != "none" and not old and not disabled

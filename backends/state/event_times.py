@@ -10,18 +10,18 @@ from backends.model import ClockOffset, Event, EventSource, Node
 from backends.state.describe import base_action
 
 #: Seconds by which two managers' clocks may differ before anything is concluded from it.
-_UNSURE = 0.2
+_CLOCK_TOLERANCE = 0.2
 
 
-def with_own_times(events: Sequence[Event]) -> list[Event]:
+def fix_removal_times(events: Sequence[Event]) -> list[Event]:
     """Puts replayed removals at the time at which they happened. ``events`` are one engine's, in the order of its
     stream."""
-    found = list(events)
-    if "remove" not in [event.action for event in found]:
-        return found
+    result = list(events)
+    if "remove" not in [event.action for event in result]:
+        return result
     removals: list[tuple[int, float | None, float | None]] = []
     before: float | None = None
-    for index, event in enumerate(found):
+    for index, event in enumerate(result):
         if event.scope != "swarm" or event.source is not EventSource.ENGINE:
             continue
         if base_action(event) == "remove":
@@ -30,12 +30,18 @@ def with_own_times(events: Sequence[Event]) -> list[Event]:
         before = event.time
         removals = [(at, early, event.time if late is None else late) for at, early, late in removals]
     # An event recorded after a removal proves that removal older than it claims; removals replayed together share that.
-    again = [found[at].time for at, _, late in removals if late is not None and late < found[at].time - _UNSURE]
+    replay_times = [
+        result[at].time for at, _, late in removals if late is not None and late < result[at].time - _CLOCK_TOLERANCE
+    ]
     for at, early, late in removals:
-        event, own = found[at], late if early is None else early
-        if own is not None and own < event.time and any(abs(event.time - told) < _UNSURE for told in again):
-            found[at] = replace(event, time=own, time_nano=int(own * 1e9))
-    return found
+        event, own = result[at], late if early is None else early
+        if (
+            own is not None
+            and own < event.time
+            and any(abs(event.time - replay_time) < _CLOCK_TOLERANCE for replay_time in replay_times)
+        ):
+            result[at] = replace(event, time=own, time_nano=int(own * 1e9))
+    return result
 
 
 #: Drift of an unsynchronised clock, as a fraction of the time that passes.
@@ -44,14 +50,14 @@ DRIFT = 1e-4
 _BY_MANAGER = frozenset({"created", "pending", "orphaned"})
 
 
-def better(known: ClockOffset | None, new: ClockOffset) -> ClockOffset:
+def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
     """Chooses between two measurements of a clock. Keeps the known one unless the new one contradicts it (the clock was
     set) or is twice as precise, since each change may reorder the events of an engine."""
-    if known is None:
+    if current is None:
         return new
-    error = known.error + DRIFT * abs(new.at - known.at)
-    ruled_out = abs(new.ahead - known.ahead) > error + new.error
-    return new if ruled_out or new.error < error / 2 else known
+    error = current.error + DRIFT * abs(new.at - current.at)
+    ruled_out = abs(new.ahead - current.ahead) > error + new.error
+    return new if ruled_out or new.error < error / 2 else current
 
 
 def leader_of(nodes: Mapping[str, Node]) -> str:

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 
 from backends.model import Container, Key, Kind, Node, Snapshot, Task, Trouble
-from backends.model.load import ID_LENGTH, MUCH
+from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
+from backends.state.evaluation import services_health
 from backends.state.grouping import Grouping, Memo
 from backends.state.health import container_health, network_health, node_health, quorum
-from backends.state.judged import services_health
 from backends.state.placement import why_pending
 from backends.state.ports import PublishedAt
 from backends.state.relations import FEW_NETWORKS, Relations, relations
@@ -25,7 +25,7 @@ _CA_SOON = 30 * 86400.0
 #: Seconds without any change of its tasks after which a service that lacks replicas does not count as starting.
 _STUCK = 120.0
 #: Estimated part of its addresses below which a network is not counted: far below what is reported.
-_ROOMY = 0.2
+_LOW_USAGE = 0.2
 
 
 class Finding(Struct, frozen=True):
@@ -40,7 +40,7 @@ class Finding(Struct, frozen=True):
     severity: Severity
     word: str
     """State word: ``failing``, ``down``, ``pending``, …"""
-    sentence: str
+    message: str
     error: str = ""
     """The engine's whole text, unless the sentence has it already."""
     since: float | None = None
@@ -63,74 +63,78 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     slow = _SLOW.get(
         (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed),
         lambda: (
-            *_of_swarm(snapshot, now),
-            *_of_services(snapshot, health, now),
-            *_of_killed(snapshot, health, now),
-            *_of_nodes(snapshot),
-            *_of_networks(snapshot),
+            *_swarm_findings(snapshot, now),
+            *_service_findings(snapshot, health, now),
+            *_oom_findings(snapshot, health, now),
+            *_node_findings(snapshot),
+            *_network_findings(snapshot),
         ),
         tick=int(now // 5),
     )
     ports = relations(snapshot).ports
-    quick = _QUICK.get((ports,), lambda: tuple(_of_ports(ports)))
+    quick = _QUICK.get((ports,), lambda: tuple(_port_findings(ports)))
     troubled = _TROUBLE.of(s.containers, "trouble")
-    short = _short_of_room(snapshot)
+    short = _resource_findings(snapshot)
     return _SORTED.get(
         (slow, quick, troubled, short, s.examined),
         lambda: tuple(
             sorted(
-                (*slow, *quick, *_of_containers(troubled, relations(s)), *short, *map(_of_examined, s.examined)),
+                (*slow, *quick, *_container_findings(troubled, relations(s)), *short, *map(_from_doctor, s.examined)),
                 key=_urgency,
             )
         ),
     )
 
 
-def _of_examined(trouble: Trouble) -> Finding:
+def _from_doctor(trouble: Trouble) -> Finding:
     severity: Severity = "err" if trouble.severe else "warn"
     word = "failing" if trouble.severe else "degraded"
-    return Finding("doctor", DOCTOR, trouble.name, severity, word, trouble.sentence, "", trouble.since, ("doctor",))
+    return Finding("doctor", DOCTOR, trouble.name, severity, word, trouble.message, "", trouble.since, ("doctor",))
 
 
-def _short_of_room(s: Snapshot) -> tuple[Finding, ...]:
+def _resource_findings(s: Snapshot) -> tuple[Finding, ...]:
     """What lacks memory, CPU or disk. The same object as long as nothing of it changed, although figures always do."""
-    found = _LOAD.get(
-        (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_of_load(s))
+    current = _LOAD.get(
+        (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_load_findings(s))
     )
-    _LAST[0] = _LAST[0] if _LAST[0] == found else found
+    _LAST[0] = _LAST[0] if _LAST[0] == current else current
     return _LAST[0]
 
 
-def _of_load(s: Snapshot) -> Iterator[Finding]:
+def _load_findings(s: Snapshot) -> Iterator[Finding]:
     index = relations(s)
     for node_id, load in s.load.items():
-        if load.disk_short:
-            sentence = f"its disk is nearly full: less than a tenth of {size(load.disk)} is free for docker"
+        if load.disk_pressure:
+            message = f"its disk is nearly full: less than a tenth of {size(load.disk)} is free for docker"
             key = Key(Kind.NODE if node_id in s.nodes else Kind.ENGINE, node_id)
-            yield Finding("disk", key, s.node_name(node_id), "warn", "filling", sentence, "", None, ("open",))
+            yield Finding("disk", key, s.node_name(node_id), "warn", "filling", message, "", None, ("open",))
         if not load.short:
             continue
         # Where the engine refuses us, tasks tell of the containers.
-        boxes: dict[str, Container | Task] = {one.container_id[:ID_LENGTH]: one for one in index.tasks_on(node_id)}
-        boxes |= {one.id[:ID_LENGTH]: one for one in index.containers_on(node_id)}
+        workloads: dict[str, Container | Task] = {
+            task.container_id[:ID_LENGTH]: task for task in index.tasks_on(node_id)
+        }
+        workloads |= {container.id[:ID_LENGTH]: container for container in index.containers_on(node_id)}
         for id in load.short:
-            one, box = load.containers.get(id), boxes.get(id)
-            if one is None or box is None:
+            usage, workload = load.containers.get(id), workloads.get(id)
+            if usage is None or workload is None:
                 continue
             reasons = []
             # What was heard of is told by ``_of_killed``, as long as it is new.
-            if one.killed and s.killed.keys().isdisjoint((box.id, box.service_id)):
-                reasons.append(f"{plural(one.killed, 'process', 'processes')} of it killed for memory")
-            if one.memory_short:
-                reasons.append(f"nears its memory limit of {size(one.memory_limit)}, where the kernel kills it")
-            if one.throttled >= MUCH:
+            if usage.killed and s.killed.keys().isdisjoint((workload.id, workload.service_id)):
+                reasons.append(f"{plural(usage.killed, 'process', 'processes')} of it killed for memory")
+            if usage.memory_pressure:
+                reasons.append(f"nears its memory limit of {size(usage.memory_limit)}, where the kernel kills it")
+            if usage.throttled >= HEAVY_THROTTLING:
                 reasons.append("waits much of the time for its CPU limit")
             if not reasons:
                 continue
             yield Finding(
                 "load",
-                box.key,
-                index.task_name(box) if isinstance(box, Task) else index.short_name(box.name, box.task_id),
+                workload.key,
+                index.task_name(workload)
+                if isinstance(workload, Task)
+                else index.short_name(workload.name, workload.task_id),
                 "warn",
                 "degraded",
                 "; ".join(reasons),
@@ -148,78 +152,78 @@ def _urgency(f: Finding) -> tuple[int, int, float, str]:
     return (_BY_SEVERITY.get(f.severity, 3), _BY_KIND.get(f.kind, 5), -(f.since or 0.0), f.name)
 
 
-def _of_swarm(s: Snapshot, now: float) -> Iterator[Finding]:
+def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
     membership = s.engine.swarm if s.engine else None
     if membership is None or membership.state in ("", "inactive"):
         return
     key = Key(Kind.SWARM, s.swarm.id if s.swarm else membership.cluster_id)
     if membership.state in ("locked", "error", "pending"):
-        sentence = {
+        message = {
             "locked": "this manager is locked; its key opens it: docker swarm unlock",
             "pending": "this node is still joining the swarm",
             "error": "this node cannot take part in the swarm",
         }[membership.state]
         word = "waiting" if membership.state == "pending" else "failed"
         severity: Severity = "warn" if word == "waiting" else "err"
-        yield Finding("quorum", key, "swarm", severity, word, sentence, membership.error)
+        yield Finding("quorum", key, "swarm", severity, word, message, membership.error)
         return
     if not membership.control_available:
         return
     q = quorum(s)
     if q.word == "failed":
-        sentence = (
+        message = (
             f"no quorum: {q.reachable} of {plural(q.managers, 'manager')} up, {q.needed} needed; "
             "the swarm runs on, but nothing in it can be changed"
         )
-        yield Finding("quorum", key, "swarm", "err", "failed", sentence, q.problem, None, ("nodes",))
+        yield Finding("quorum", key, "swarm", "err", "failed", message, q.problem, None, ("nodes",))
     elif s.manager_problem:
         # The managers are unknown: this engine was asked for the first time just now, or it is still waiting.
-        sentence = "no quorum: the swarm runs on, but nothing in it can be changed"
-        told = s.manager_problem
-        yield Finding("quorum", key, "swarm", "err", "failed", sentence, told, None, ("nodes",))
+        message = "no quorum: the swarm runs on, but nothing in it can be changed"
+        problem = s.manager_problem
+        yield Finding("quorum", key, "swarm", "err", "failed", message, problem, None, ("nodes",))
     elif q.word == "degraded":
         lost = [n.name for n in s.nodes.values() if n.manager and n.manager.reachability != "reachable"]
-        sentence = (
+        message = (
             f"{q.reachable} of {plural(q.managers, 'manager')} reachable, {listing(lost)} not; "
             f"survives the loss of {q.survives} more"
         )
-        yield Finding("quorum", key, "swarm", "warn", "degraded", sentence, "", None, ("nodes",))
+        yield Finding("quorum", key, "swarm", "warn", "degraded", message, "", None, ("nodes",))
     if s.swarm is not None and s.swarm.ca_expires is not None and s.swarm.ca_expires - now < _CA_SOON:
         left = s.swarm.ca_expires - now
-        sentence = f"its root certificate ends in {duration(left)}" if left > 0 else "its root certificate ended"
-        yield Finding("certificate", key, "swarm", "warn" if left > 0 else "err", "degraded", sentence)
+        message = f"its root certificate ends in {duration(left)}" if left > 0 else "its root certificate ended"
+        yield Finding("certificate", key, "swarm", "warn" if left > 0 else "err", "degraded", message)
 
 
-def _of_services(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
+def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
     for id, h in health.items():
         stuck = h.word == "starting" and h.since is not None and now - h.since > _STUCK
         if not stuck and h.word not in ("failing", "pending", "degraded", "updating"):
             continue
         service = s.services[id]
-        sentence, error, suggestions, hint = h.reason, h.error, ["open"], ""
+        message, error, suggestions, hint = h.reason, h.error, ["open"], ""
         if stuck:
-            sentence, suggestions = f"{h.reason}; the others do not start", ["why", "open"]
+            message, suggestions = f"{h.reason}; the others do not start", ["why", "open"]
         elif h.word == "failing":
             suggestions = ["logs", "open"]
         elif h.word == "pending":
             suggestions = ["why", "open"]
             why = why_pending(service, s)
             if why is not None and not why.fitting and why.nodes:
-                sentence = f"{h.running} of {h.wanted} replicas; no suitable node: {why.summary}"
+                message = f"{h.running} of {h.wanted} replicas; no suitable node: {why.summary}"
         if h.word in ("failing", "degraded") and service.previous_image not in ("", service.image):
             suggestions.append("rollback")
             hint = f"roll back to {short_image(service.previous_image)}"
-        if error and error in sentence:
+        if error and error in message:
             error = ""
         if now - s.killed.get(service.id, 0.0) < RECENT:
-            sentence += "; the kernel kills it at its memory limit"
+            message += "; the kernel kills it at its memory limit"
         yield Finding(
             "updates" if h.word == "updating" or (h.word == "degraded" and h.running >= h.wanted) else "replicas",
             service.key,
             service.name,
             "warn" if stuck or h.severity == "warn" else "chg" if h.severity == "chg" else "err",
             h.word,
-            sentence,
+            message,
             error,
             h.since,
             tuple(suggestions),
@@ -227,17 +231,17 @@ def _of_services(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -
         )
 
 
-def _of_killed(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
+def _oom_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
     """What was killed for memory a while ago, and runs again."""
     for id, at in s.killed.items():
-        found = s.services.get(id) or s.containers.get(id)
-        well = id not in health or health[id].severity not in ("err", "warn", "chg")
-        if found is not None and well and now - at < RECENT:
-            sentence = "the kernel killed a process of it for memory"
-            yield Finding("load", found.key, found.name, "warn", "degraded", sentence, "", at, ("open", "logs"))
+        subject = s.services.get(id) or s.containers.get(id)
+        healthy = id not in health or health[id].severity not in ("err", "warn", "chg")
+        if subject is not None and healthy and now - at < RECENT:
+            message = "the kernel killed a process of it for memory"
+            yield Finding("load", subject.key, subject.name, "warn", "degraded", message, "", at, ("open", "logs"))
 
 
-def _of_nodes(s: Snapshot) -> Iterator[Finding]:
+def _node_findings(s: Snapshot) -> Iterator[Finding]:
     index = relations(s)
     for node in s.nodes.values():
         h = node_health(node)
@@ -245,21 +249,21 @@ def _of_nodes(s: Snapshot) -> Iterator[Finding]:
             continue
         if h.word == "degraded" and s.engine is not None and s.engine.swarm.control_available:
             continue  # reported for the swarm as a whole
-        sentence = "; ".join(p for p in (h.reason, _moved(node, index)) if p)
+        message = "; ".join(p for p in (h.reason, _describe_rescheduled(node, index)) if p)
         yield Finding(
             "nodes",
             node.key,
             node.name,
             "err" if h.word == "down" else "warn",
             h.word,
-            sentence,
+            message,
             "",
             node.updated,
             ("open",),
         )
 
 
-def _moved(node: Node, index: Relations) -> str:
+def _describe_rescheduled(node: Node, index: Relations) -> str:
     """Tells how many tasks of a lost node run elsewhere, as far as tasks are listed."""
     tasks = [t for t in index.tasks_on(node.id) if t.state == "running" and t.slot]
     if not tasks:
@@ -274,11 +278,11 @@ def _moved(node: Node, index: Relations) -> str:
     return f"{replaced} of its {plural(len(tasks), 'task')} run elsewhere"
 
 
-def _of_networks(s: Snapshot) -> Iterator[Finding]:
+def _network_findings(s: Snapshot) -> Iterator[Finding]:
     index = relations(s)
     fullness = index.fullness if len(s.networks) > FEW_NETWORKS else {}
     for id, network in s.networks.items():
-        if fullness.get(id, 1.0) < _ROOMY or not network.is_swarm:
+        if fullness.get(id, 1.0) < _LOW_USAGE or not network.is_swarm:
             continue
         h = network_health(network, index.addresses(network))
         if h.word in ("filling", "failing"):
@@ -286,29 +290,29 @@ def _of_networks(s: Snapshot) -> Iterator[Finding]:
             yield Finding("networks", network.key, network.name, severity, h.word, h.reason, "", None, ("open",))
 
 
-def _of_ports(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
-    told: set[tuple[int, str]] = set()
+def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
+    reported: set[tuple[int, str]] = set()
     for p in ports:
-        if not p.conflict or (p.port, p.protocol) in told:
+        if not p.conflict or (p.port, p.protocol) in reported:
             continue
-        told.add((p.port, p.protocol))
+        reported.add((p.port, p.protocol))
         key = Key(Kind.SERVICE, p.service_id) if p.service_id else Key(Kind.CONTAINER, p.container_id)
-        sentence = f"wants port {p.port}/{p.protocol} too: {p.conflict}"
-        yield Finding("ports", key, p.name, "warn", "degraded", sentence, "", None, ("open",))
+        message = f"wants port {p.port}/{p.protocol} too: {p.conflict}"
+        yield Finding("ports", key, p.name, "warn", "degraded", message, "", None, ("open",))
 
 
-def _of_containers(troubled: Sequence[Container], index: Relations) -> Iterator[Finding]:
+def _container_findings(troubled: Sequence[Container], index: Relations) -> Iterator[Finding]:
     for container in troubled:
         h = container_health(container)
-        word, sentence = h.word, h.reason
+        word, message = h.word, h.reason
         if container.state == "restarting":
             code = "" if container.exit_code is None else f" (exit {container.exit_code})"
-            word, sentence = "failing", f"its engine restarts it again and again{code}"
+            word, message = "failing", f"its engine restarts it again and again{code}"
         elif container.state == "dead":
-            sentence = "its engine could not remove it"
+            message = "its engine could not remove it"
         since = container.since
         name = index.short_name(container.name, container.task_id)
-        yield Finding("health", container.key, name, "err", word, sentence, "", since, ("logs", "open"))
+        yield Finding("health", container.key, name, "err", word, message, "", since, ("logs", "open"))
 
 
 def _trouble(container: Container) -> tuple[str, ...]:

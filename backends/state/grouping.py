@@ -36,12 +36,12 @@ class Grouping(Generic[V]):
         """Returns the sorted members of one group; the same tuple again while none of them changed."""
         if source is not self._source:
             self._advance(source)
-        known = self._resolved.get(name)
-        if known is None:
+        members = self._resolved.get(name)
+        if members is None:
             if name not in self._ids:
                 return ()
-            known = self._resolved[name] = tuple(sorted([source[i] for i in self._ids[name]], key=self._order))
-        return known
+            members = self._resolved[name] = tuple(sorted([source[i] for i in self._ids[name]], key=self._order))
+        return members
 
     def ids(self, source: Mapping[str, V], name: str) -> Collection[str]:
         """Returns the IDs of one group, valid until the next question; cheaper than ``of``."""
@@ -115,9 +115,9 @@ class Memo(Generic[R]):
 
     def get(self, inputs: tuple[object, ...], build: Callable[[], R], tick: int = 0) -> R:
         """Returns the remembered value, or the result of ``build`` for new inputs."""
-        known = self._inputs
-        same = known is not None and tick == self._tick and len(known) == len(inputs)
-        if not same or known is None or any(map(is_not, known, inputs)):
+        previous = self._inputs
+        same = previous is not None and tick == self._tick and len(previous) == len(inputs)
+        if not same or previous is None or any(map(is_not, previous, inputs)):
             self._value = build()
             self._inputs = inputs
             self._tick = tick

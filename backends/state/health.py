@@ -40,7 +40,7 @@ def node_health(node: Node) -> Health:
     return _health("ready")
 
 
-_CONTAINER_WORDS = {
+_CONTAINER_STATES = {
     "created": "starting",
     "running": "running",
     "paused": "paused",
@@ -66,7 +66,7 @@ def container_health(container: Container) -> Health:
         if code:
             return _health("failed", f"exit {code}")
         return _health("complete", "" if code is None else "exit 0")
-    return _health(_CONTAINER_WORDS.get(container.state, "unknown"))
+    return _health(_CONTAINER_STATES.get(container.state, "unknown"))
 
 
 def network_health(network: Network, use: AddressUse) -> Health:

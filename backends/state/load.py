@@ -11,10 +11,10 @@ from backends.model.load import ID_LENGTH, Load
 from backends.state.relations import relations
 
 
-def read_nodes(snapshot: Snapshot) -> set[str]:
+def monitored_nodes(snapshot: Snapshot) -> set[str]:
     """Returns the nodes (by ID) whose machine is read: their engine has answered, or has refused us."""
-    there = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
-    return {snapshot.node_id, *there}
+    reachable = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
+    return {snapshot.node_id, *reachable}
 
 
 def load_of(snapshot: Snapshot, key: Key) -> Load | None:
@@ -37,53 +37,53 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
         )
     if key.kind is Kind.CONTAINER:
         container = snapshot.containers.get(key.id)
-        return _at(snapshot, container.node_id, container.id) if container is not None else None
-    found = [load for _, load in replicas(snapshot, key)]
-    if not found or key.kind is Kind.TASK:
-        return found[0] if found else None
+        return _container_load(snapshot, container.node_id, container.id) if container is not None else None
+    loads = [load for _, load in replicas(snapshot, key)]
+    if not loads or key.kind is Kind.TASK:
+        return loads[0] if loads else None
     services = (
         (snapshot.services.get(key.id),) if key.kind is Kind.SERVICE else relations(snapshot).services_of_stack(key.id)
     )
     running = sum(service.running for service in services if service is not None and service.has_counts)
-    return msgspec.structs.replace(total(found), partial=len(found) < running)
+    return msgspec.structs.replace(total(loads), partial=len(loads) < running)
 
 
 def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, Load]]:
     """Loads of the containers of a task, service or stack. Of nodes whose engine does not answer us, the swarm's tasks
     name the containers."""
-    known = relations(snapshot)
+    index = relations(snapshot)
     tasks: Iterable[Task] = ()
     if key.kind is Kind.TASK:
         tasks = (snapshot.tasks[key.id],) if key.id in snapshot.tasks else ()
     elif key.kind is Kind.SERVICE:
-        tasks = known.tasks_of(key.id)
+        tasks = index.tasks_of(key.id)
     elif key.kind is Kind.STACK:
-        tasks = (task for service in known.services_of_stack(key.id) for task in known.tasks_of(service.id))
-    told: set[str] = set()
+        tasks = (task for service in index.services_of_stack(key.id) for task in index.tasks_of(service.id))
+    seen: set[str] = set()
     for task in tasks:
-        load = _at(snapshot, task.node_id, task.container_id) if task.container_id else None
+        load = _container_load(snapshot, task.node_id, task.container_id) if task.container_id else None
         if load is not None:
-            told.add(task.container_id)
+            seen.add(task.container_id)
             yield task, load
-    boxes: Iterable[Container] = ()
+    containers: Iterable[Container] = ()
     if key.kind is Kind.SERVICE:
-        boxes = known.containers_of(key.id)
+        containers = index.containers_of(key.id)
     elif key.kind is Kind.STACK:
-        boxes = known.containers_of_stack(key.id)
-    for box in boxes:
-        load = _at(snapshot, box.node_id, box.id) if box.id not in told else None
+        containers = index.containers_of_stack(key.id)
+    for container in containers:
+        load = _container_load(snapshot, container.node_id, container.id) if container.id not in seen else None
         if load is not None:
-            yield box, load
+            yield container, load
 
 
-def remembered_as(snapshot: Snapshot, key: Key) -> str:
+def history_key(snapshot: Snapshot, key: Key) -> str:
     """Name by which the history has the load of an object; empty where it has none of its own."""
     if key.kind is Kind.TASK and key.id in snapshot.tasks:
         return snapshot.tasks[key.id].container_id[:ID_LENGTH]
     return key.id[:ID_LENGTH] if key.kind is Kind.CONTAINER else key.id if key.kind is Kind.NODE else ""
 
 
-def _at(snapshot: Snapshot, node_id: str, container_id: str) -> Load | None:
+def _container_load(snapshot: Snapshot, node_id: str, container_id: str) -> Load | None:
     node, container = snapshot.load.get(node_id), snapshot.containers.get(container_id)
     if container is not None and container.state not in RUNNING:
         return None  # its figures may be left from the last round

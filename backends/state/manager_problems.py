@@ -7,7 +7,7 @@ import re
 from backends.model import EngineInfo
 
 NO_LEADER = "The swarm has no leader: too few managers are reachable to agree on anything."
-NO_ANSWER = "The swarm's managers do not answer in time."
+NO_RESPONSE = "The swarm's managers do not answer in time."
 _RPC = re.compile(r"\brpc error: code = \w+ desc = ")
 
 

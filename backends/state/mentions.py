@@ -9,7 +9,7 @@ from backends.model import Service, Snapshot, Value
 from backends.state.grouping import Memo
 
 
-class Host(Value, frozen=True, kw_only=True):
+class MentionedHost(Value, frozen=True, kw_only=True):
     """Host that a service names."""
 
     name: str
@@ -25,7 +25,7 @@ class Mention(Value, frozen=True, kw_only=True):
     """Service that another one names."""
 
     service: Service
-    host: Host
+    host: MentionedHost
 
 
 #: ``shop_redis:6379``, ``postgres://user@db/shop``, ``kafka1,kafka2``, ``user@tcp(db:3306)``, ``host=db port=5432``.
@@ -43,7 +43,7 @@ _OTHERS = re.compile(
 )
 
 
-def hosts(service: Service) -> Iterator[Host]:
+def hosts(service: Service) -> Iterator[MentionedHost]:
     """Yields the hosts that a service seems to call; in its command and labels only what is surely one."""
     for pair in service.env:
         variable, _, value = pair.partition("=")
@@ -55,48 +55,48 @@ def hosts(service: Service) -> Iterator[Host]:
         yield from (host for host in _hosts(where, text) if host.sure)
 
 
-def _hosts(variable: str, value: str) -> Iterator[Host]:
+def _hosts(variable: str, value: str) -> Iterator[MentionedHost]:
     for match in _HOST.finditer(value):
         words = _WORD.findall(match["key"] or variable)
         last = words[-1].lower() if words else ""
         sure = bool(match["url"] or match["port"] or _HOSTS.fullmatch(last))
         if sure or not _OTHERS.fullmatch(last) or words in (["DB"], ["DATABASE"]):
-            yield Host(name=match["host"], variable=variable, port=int(match["port"] or 0), sure=sure)
+            yield MentionedHost(name=match["host"], variable=variable, port=int(match["port"] or 0), sure=sure)
 
 
 def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
     """Returns the other services that a service names, each once: by name, by an alias on a network of both, or by one
     in its own stack even where they share no network."""
-    found: dict[str, Mention] = {}
+    mentions: dict[str, Mention] = {}
     for host in hosts(service):
-        for other in named(host.name, service, snapshot):
+        for other in resolve_host(host.name, service, snapshot):
             if other.id != service.id:
-                found.setdefault(other.id, Mention(service=other, host=host))
-    return tuple(found.values())
+                mentions.setdefault(other.id, Mention(service=other, host=host))
+    return tuple(mentions.values())
 
 
-def named(host: str, caller: Service, snapshot: Snapshot) -> tuple[Service, ...]:
+def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Service, ...]:
     """Returns the services that a caller means by a host; more than one where they share an alias."""
     names = _NAMES.get((snapshot.services,), lambda: _names(snapshot.services.values()))
     host = host.lower().removeprefix("tasks.")
-    near = [one for network in caller.networks for one in names.get((network.target, host), ())]
-    found = near or names.get((f"stack {caller.stack}", host)) or names.get(("", host), [])
-    return tuple({one.id: one for one in found}.values())
+    on_shared_network = [one for network in caller.networks for one in names.get((network.target, host), ())]
+    services = on_shared_network or names.get((f"stack {caller.stack}", host)) or names.get(("", host), [])
+    return tuple({one.id: one for one in services}.values())
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
     """Returns services by place and name. The place is a network, a stack, or empty for anywhere."""
-    found: dict[tuple[str, str], list[Service]] = {}
+    index: dict[tuple[str, str], list[Service]] = {}
     for service in services:
-        known = {("", service.name)}
+        keys = {("", service.name)}
         if service.stack:
-            known.add((f"stack {service.stack}", service.name.removeprefix(f"{service.stack}_")))
+            keys.add((f"stack {service.stack}", service.name.removeprefix(f"{service.stack}_")))
         for network in service.networks:
             for name in (service.name, *network.aliases):
-                known |= {(network.target, name), (f"stack {service.stack}", name)}
-        for place, name in known:
-            found.setdefault((place, name.lower()), []).append(service)
-    return found
+                keys |= {(network.target, name), (f"stack {service.stack}", name)}
+        for scope, name in keys:
+            index.setdefault((scope, name.lower()), []).append(service)
+    return index
 
 
 _NAMES: Memo[dict[tuple[str, str], list[Service]]] = Memo()

@@ -62,7 +62,7 @@ class Placement(Struct, frozen=True):
     summary: str
     """Part of a sentence: ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
     nodes: tuple[NodeVerdict, ...]
-    says: str = ""
+    swarm_message: str = ""
     """The swarm's own message of the pending task."""
     remedies: tuple[Remedy, ...] = ()
 
@@ -84,7 +84,7 @@ class Placement(Struct, frozen=True):
         return tuple(t.name for t in self.nodes[0].tests) if self.nodes else ()
 
 
-def placement(service: Service, snapshot: Snapshot, says: str = "") -> Placement:
+def placement(service: Service, snapshot: Snapshot, swarm_message: str = "") -> Placement:
     """Tests each node of the swarm for one more task of ``service``. Resources and host ports are unknown unless all
     tasks are listed."""
     index = relations(snapshot)
@@ -92,12 +92,12 @@ def placement(service: Service, snapshot: Snapshot, says: str = "") -> Placement
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.role, n.name))
     # Tests that are the same for every node are evaluated once.
     addresses, drivers = _addresses(service, index), _drivers(service, index)
-    volumes = _cluster_volumes(service, says)
+    volumes = _cluster_volumes(service, swarm_message)
     verdicts = tuple(
         NodeVerdict(n, (*_tests(service, n, constraints, index, addresses, drivers), *volumes)) for n in nodes
     )
     summary = _summary(verdicts, constraints)
-    return Placement(service, summary, verdicts, says, _remedies(service, verdicts, constraints))
+    return Placement(service, summary, verdicts, swarm_message, _remedies(service, verdicts, constraints))
 
 
 def why_pending(subject: Task | Service, snapshot: Snapshot) -> Placement | None:
@@ -153,20 +153,20 @@ def matches(service: Service, node: Node | None) -> bool:
 
 def is_replica(task: Task) -> bool:
     """Tells whether a task counts as one of its service's replicas on its node: present, and not being stopped."""
-    return task.holds_room and task.desired_state not in ENDED - {"complete"}
+    return task.holds_resources and task.desired_state not in ENDED - {"complete"}
 
 
 def reserved(node: Node, index: Relations, count: Callable[[Resources], int]) -> int:
     """Sums what the tasks on a node have reserved of a resource; a task that is being stopped keeps it until it has
     ended."""
     services = index.snapshot.services
-    found = 0
+    amount = 0
     for task in index.tasks_on(node.id):
-        if task.holds_room:
-            known = services.get(task.service_id)
-            own = task.resources if task.resources is not None or known is None else known.resources
-            found += count(own) if own is not None else 0
-    return found
+        if task.holds_resources:
+            service = services.get(task.service_id)
+            own = task.resources if task.resources is not None or service is None else service.resources
+            amount += count(own) if own is not None else 0
+    return amount
 
 
 def generic_of(kind: str) -> Callable[[Resources], int]:
@@ -181,32 +181,32 @@ def _availability(node: Node) -> str:
 def _resources(service: Service, node: Node, index: Relations) -> list[Test]:
     tests: list[Test] = []
     wants = service.resources
-    known = Kind.TASK in index.snapshot.listed
-    for name, wanted, size, reserve in (
+    tasks_listed = Kind.TASK in index.snapshot.listed
+    for name, required, size, reserve in (
         ("cpu", wants.reserve_cpu, node.nano_cpus, "reserve_cpu"),
         ("memory", wants.reserve_memory, node.memory, "reserve_memory"),
     ):
-        if not wanted:
+        if not required:
             continue
         free = size - reserved(node, index, attrgetter(reserve))
-        passed = None if node.state != "ready" else False if free < wanted else True if known else None
+        passed = None if node.state != "ready" else False if free < required else True if tasks_listed else None
         room = f"{free / 1e9:.3g} cpu free" if name == "cpu" else f"{free / 2**30:.3g} GiB free"
         tests.append(Test(name, passed, room if passed is False else ""))
-    for kind, wanted in wants.reserve_generic:
+    for kind, required in wants.reserve_generic:
         size = dict(node.generic).get(kind, 0)
         free = size - reserved(node, index, generic_of(kind))
-        passed = None if node.state != "ready" else False if free < wanted else True if known else None
+        passed = None if node.state != "ready" else False if free < required else True if tasks_listed else None
         room = f"{max(0, free)} {kind} free" if size else f"no {kind}"
         tests.append(Test(kind, passed, room if passed is False else ""))
     return tests
 
 
 def _ports(service: Service, node: Node, index: Relations) -> list[Test]:
-    wanted = {(p.published, p.protocol) for p in service.ports if p.mode == "host" and p.published}
-    if not wanted:
+    required = {(p.published, p.protocol) for p in service.ports if p.mode == "host" and p.published}
+    if not required:
         return []
     for p in index.ports:
-        if p.mode == "host" and (p.port, p.protocol) in wanted and node.id in p.node_ids:
+        if p.mode == "host" and (p.port, p.protocol) in required and node.id in p.node_ids:
             return [Test("ports", False, f"port {p.port} taken by {p.name}")]
     return [Test("ports", True if Kind.TASK in index.snapshot.listed else None)]
 
@@ -223,35 +223,35 @@ def _addresses(service: Service, index: Relations) -> list[Test]:
 
 def _drivers(service: Service, index: Relations) -> set[tuple[str, str]]:
     """Returns (type, name) of the plugins that a node must have."""
-    wanted = {("network", n.driver) for n in index.networks_of(service) if n.driver and not n.ingress}
-    wanted |= {("volume", m.driver) for m in service.mounts if m.type == "volume" and m.driver not in ("", "local")}
+    required = {("network", n.driver) for n in index.networks_of(service) if n.driver and not n.ingress}
+    required |= {("volume", m.driver) for m in service.mounts if m.type == "volume" and m.driver not in ("", "local")}
     if service.log_driver and service.log_driver != "none":
-        wanted.add(("log", service.log_driver))
-    return wanted
+        required.add(("log", service.log_driver))
+    return required
 
 
-def _plugins(node: Node, wanted: set[tuple[str, str]]) -> list[Test]:
-    if not wanted:
+def _plugins(node: Node, required: set[tuple[str, str]]) -> list[Test]:
+    if not required:
         return []
     have = {(p.type.lower(), p.name.removesuffix(":latest")) for p in node.plugins}
     types = {kind for kind, _ in have}
     # An old engine reports no log drivers at all, and is not tested for them.
     missing = sorted(
         name
-        for kind, name in wanted
+        for kind, name in required
         if (kind in types or (types and kind != "log")) and (kind, name.removesuffix(":latest")) not in have
     )
     return [Test("plugins", not missing, f"no plugin {listing(missing)}" if missing else "")]
 
 
-def _cluster_volumes(service: Service, says: str) -> list[Test]:
+def _cluster_volumes(service: Service, swarm_message: str) -> list[Test]:
     """Returns the test for cluster volumes. Their plugin and other users decide where they are available: only the
     Swarm knows."""
     names = [m.source for m in service.mounts if m.type == "cluster"]
     if not names:
         return []
     text = f"cluster volume {listing(names)}"
-    return [Test("volumes", False, f"no {text}") if "CSI volume" in says else Test("volumes", None, text)]
+    return [Test("volumes", False, f"no {text}") if "CSI volume" in swarm_message else Test("volumes", None, text)]
 
 
 def _summary(verdicts: Sequence[NodeVerdict], constraints: Sequence[Constraint]) -> str:
@@ -261,25 +261,25 @@ def _summary(verdicts: Sequence[NodeVerdict], constraints: Sequence[Constraint])
     if fitting:
         sure = any(all(t.passed is not None or not t.text for t in v.tests) for v in fitting)
         return f"{plural(len(fitting), 'node')} of {len(verdicts)} would take it{'' if sure else ' but for that'}"
-    lasting = {c.text for c in constraints} | {"platform", "plugins"}
+    permanent = {c.text for c in constraints} | {"platform", "plugins"}
     parts: list[str] = []
-    able: list[NodeVerdict] = []
+    eligible: list[NodeVerdict] = []
     groups: dict[tuple[Test, ...], list[NodeVerdict]] = {}
     for v in verdicts:
-        unmet = tuple(t for t in v.tests if t.passed is False and t.name in lasting)
+        unmet = tuple(t for t in v.tests if t.passed is False and t.name in permanent)
         if unmet:
             groups.setdefault(unmet, []).append(v)
         else:
-            able.append(v)
+            eligible.append(v)
     for unmet, members in sorted(groups.items(), key=lambda g: -len(g[1])):
         who = members[0].node.name if len(members) == 1 else f"{len(members)} nodes"
         parts.append(f"{who} {_unmet(unmet, len(members) == 1, constraints)}")
-    subject = _asked(constraints)
-    for v in able[:3]:
-        said = f"{subject} and " if subject and groups else ""
-        parts.append(f"{v.node.name} {said}{listing([_reason(t) for t in v.tests if t.passed is False])}")
-    if len(able) > 3:
-        parts.append(f"{len(able) - 3} more match and cannot take it now")
+    subject = _constraint_phrase(constraints)
+    for v in eligible[:3]:
+        prefix = f"{subject} and " if subject and groups else ""
+        parts.append(f"{v.node.name} {prefix}{listing([_reason(t) for t in v.tests if t.passed is False])}")
+    if len(eligible) > 3:
+        parts.append(f"{len(eligible) - 3} more match and cannot take it now")
     return "; ".join(parts)
 
 
@@ -290,21 +290,21 @@ def _reason(test: Test) -> str:
     return f"{verb} {text}"
 
 
-def _unmet(tests: Sequence[Test], one: bool, constraints: Sequence[Constraint]) -> str:
-    words: list[str] = []
+def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constraint]) -> str:
+    phrases: list[str] = []
     by_text = {c.text: c for c in constraints}
     for t in tests:
         c = by_text.get(t.name)
         if c is None:
-            words.append(("is" if one else "are") + f" unfit: {t.text}")
+            phrases.append(("is" if singular else "are") + f" unfit: {t.text}")
         elif c.equal:
-            words.append(f"{'lacks' if one else 'lack'} {c.subject}")
+            phrases.append(f"{'lacks' if singular else 'lack'} {c.subject}")
         else:
-            words.append(f"{'has' if one else 'have'} {c.subject}")
-    return listing(words)
+            phrases.append(f"{'has' if singular else 'have'} {c.subject}")
+    return listing(phrases)
 
 
-def _asked(constraints: Sequence[Constraint]) -> str:
+def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
     """Returns ``has it`` where a single constraint asks for something."""
     if not constraints:
         return ""
@@ -318,14 +318,14 @@ def _remedies(
 ) -> tuple[Remedy, ...]:
     if any(v.fits for v in verdicts):
         return ()
-    found: list[Remedy] = []
+    remedies: list[Remedy] = []
     for v in verdicts:
         failed = [t for t in v.tests if t.passed is False]
         if [t.name for t in failed] == ["up"]:
-            found.append(Remedy(f"bring {v.node.name} back"))
+            remedies.append(Remedy(f"bring {v.node.name} back"))
         elif [t.name for t in failed] == ["availability"]:
             command = command_line("docker node update --availability active", v.node.name)
-            found.append(Remedy(f"let {v.node.name} take tasks again", command))
+            remedies.append(Remedy(f"let {v.node.name} take tasks again", command))
     for c in constraints:
         others = [
             v.node
@@ -335,11 +335,11 @@ def _remedies(
         if c.equal and others and c.key.lower().startswith("node.labels."):
             label = f"{c.key[len('node.labels.') :]}={c.value}"
             command = command_line("docker node update --label-add", label, others[0].name)
-            found.append(Remedy("label another node", command))
+            remedies.append(Remedy("label another node", command))
         if others:
             command = command_line("docker service update --constraint-rm", c.text, service.name)
-            found.append(Remedy("drop the constraint", command))
-    return tuple(found[:6])
+            remedies.append(Remedy("drop the constraint", command))
+    return tuple(remedies[:6])
 
 
 class Limit(Struct, frozen=True):
@@ -355,7 +355,7 @@ class Limit(Struct, frozen=True):
     """``more`` for each node, where the limit applies per node and is known."""
 
 
-class Room(Struct, frozen=True):
+class Capacity(Struct, frozen=True):
     """Room for more tasks of one service."""
 
     nodes: tuple[Node, ...]
@@ -377,30 +377,30 @@ class Room(Struct, frozen=True):
         return min(totals, default=None)
 
     @property
-    def short(self) -> Limit | None:
+    def tightest(self) -> Limit | None:
         """Limit that is reached first; ``None`` where none is known."""
         known = [limit for limit in self.limits if limit.more is not None]
         return min(known, key=lambda limit: limit.more or 0, default=None)
 
 
-def room(service: Service, snapshot: Snapshot) -> Room:
+def capacity(service: Service, snapshot: Snapshot) -> Capacity:
     """Computes how many more tasks of ``service`` fit. Reservations of other tasks are known only where all tasks are
     listed."""
     index = relations(snapshot)
-    found = placement(service, snapshot)
-    nodes = found.fitting
+    result = placement(service, snapshot)
+    nodes = result.fitting
     limits = tuple(_limits(service, nodes, index))
-    return Room(nodes, len(found.nodes), limits, "" if nodes else found.summary)
+    return Capacity(nodes, len(result.nodes), limits, "" if nodes else result.summary)
 
 
 def _limits(service: Service, nodes: tuple[Node, ...], index: Relations) -> Iterator[Limit]:
     def per_node(what: str, counts: list[int], text: str) -> Limit:
         return Limit(what, sum(counts), text, tuple(counts))
 
-    def resource(what: str, free: list[int], wanted: int, text: str) -> Limit:
+    def resource(what: str, free: list[int], required: int, text: str) -> Limit:
         if Kind.TASK not in index.snapshot.listed:
             return Limit(what, None)
-        return per_node(what, [amount // wanted for amount in free], text) if wanted else Limit(what, None, text)
+        return per_node(what, [amount // required for amount in free], text) if required else Limit(what, None, text)
 
     wants = service.resources
     if wants.reserve_memory:
@@ -411,16 +411,16 @@ def _limits(service: Service, nodes: tuple[Node, ...], index: Relations) -> Iter
     if wants.reserve_cpu:
         free = [max(0, node.nano_cpus - reserved(node, index, attrgetter("reserve_cpu"))) for node in nodes]
         yield resource("cpu", free, wants.reserve_cpu, f"{sum(free) / 1e9:.3g} cpu free")
-    for kind, wanted in wants.reserve_generic:
+    for kind, required in wants.reserve_generic:
         free = [max(0, dict(node.generic).get(kind, 0) - reserved(node, index, generic_of(kind))) for node in nodes]
-        yield resource(kind, free, wanted, f"{sum(free)} free")
+        yield resource(kind, free, required, f"{sum(free)} free")
     yield from _free_addresses(service, index)
-    if (most := service.max_per_node) and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
+    if (max_per_node := service.max_per_node) and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         held = [sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t)) for node in nodes]
-        yield per_node("per node", [max(0, most - count) for count in held], f"at most {most}")
+        yield per_node("per node", [max(0, max_per_node - count) for count in held], f"at most {max_per_node}")
     if any(port.mode == "host" and port.published for port in service.ports):
-        mine = {t.node_id for t in index.tasks_of(service.id) if t.holds_room}
-        yield per_node("ports", [int(node.id not in mine) for node in nodes], "one a node")
+        occupied = {t.node_id for t in index.tasks_of(service.id) if t.holds_resources}
+        yield per_node("ports", [int(node.id not in occupied) for node in nodes], "one a node")
 
 
 def _free_addresses(service: Service, index: Relations) -> Iterator[Limit]:

@@ -40,16 +40,16 @@ def published(
 ) -> tuple[PublishedAt, ...]:
     """Collects all published ports, by number and protocol. ``containers`` are those that publish a port and are not
     Swarm's; ``tasks_of`` needs only the services that publish in host mode."""
-    found: list[PublishedAt] = []
+    ports: list[PublishedAt] = []
     for service in services:
         for p in service.ports:
             if not p.published:
                 continue
-            places: tuple[str, ...] = ()
+            node_ids: tuple[str, ...] = ()
             if p.mode == "host":
                 held = {t.node_id for t in tasks_of.get(service.id, ()) if not t.is_over and t.node_id}
-                places = tuple(sorted(held))
-            found.append(PublishedAt(p.published, p.protocol, p.target, p.mode, service.id, "", service.name, places))
+                node_ids = tuple(sorted(held))
+            ports.append(PublishedAt(p.published, p.protocol, p.target, p.mode, service.id, "", service.name, node_ids))
     for container in containers:
         seen: set[tuple[int, str]] = set()
         for b in container.ports:
@@ -57,7 +57,7 @@ def published(
             if not b.host_port or (b.host_port, b.protocol) in seen:
                 continue
             seen.add((b.host_port, b.protocol))
-            found.append(
+            ports.append(
                 PublishedAt(
                     b.host_port,
                     b.protocol,
@@ -70,34 +70,34 @@ def published(
                     b.host_ip,
                 )
             )
-    found.sort(key=lambda p: (p.port, p.protocol, p.mode, p.name))
-    return _with_conflicts(found, nodes)
+    ports.sort(key=lambda p: (p.port, p.protocol, p.mode, p.name))
+    return _with_conflicts(ports, nodes)
 
 
-def _with_conflicts(found: list[PublishedAt], nodes: Mapping[str, Node]) -> tuple[PublishedAt, ...]:
+def _with_conflicts(ports: list[PublishedAt], nodes: Mapping[str, Node]) -> tuple[PublishedAt, ...]:
     by_port: dict[tuple[int, str], list[PublishedAt]] = {}
-    for p in found:
+    for p in ports:
         by_port.setdefault((p.port, p.protocol), []).append(p)
     result: list[PublishedAt] = []
-    for p in found:
+    for p in ports:
         rivals = [o for o in by_port[p.port, p.protocol] if o is not p and _clash(p, o)]
         text = "; ".join(_claim(o, nodes) for o in rivals)
         result.append(replace(p, conflict=text) if text else p)
     return tuple(result)
 
 
-def _clash(one: PublishedAt, other: PublishedAt) -> bool:
+def _clash(port: PublishedAt, other: PublishedAt) -> bool:
     """Tells whether both claim the port on a common node. Two host-mode services clash even before their tasks run: the
     scheduler keeps the second pending for as long as the nodes are taken."""
-    if one.service_id and one.service_id == other.service_id:
+    if port.service_id and port.service_id == other.service_id:
         return False
-    if one.mode == "ingress" or other.mode == "ingress":
+    if port.mode == "ingress" or other.mode == "ingress":
         return True
-    if one.mode == "host" and other.mode == "host":
-        return not one.node_ids or not other.node_ids or bool(set(one.node_ids) & set(other.node_ids))
-    if one.mode == "container" and other.mode == "container":
-        return one.node_ids == other.node_ids and _same_address(one.host_ip, other.host_ip)
-    return bool(set(one.node_ids) & set(other.node_ids))
+    if port.mode == "host" and other.mode == "host":
+        return not port.node_ids or not other.node_ids or bool(set(port.node_ids) & set(other.node_ids))
+    if port.mode == "container" and other.mode == "container":
+        return port.node_ids == other.node_ids and _same_address(port.host_ip, other.host_ip)
+    return bool(set(port.node_ids) & set(other.node_ids))
 
 
 def _same_address(one: str, other: str) -> bool:
@@ -108,6 +108,6 @@ def _same_address(one: str, other: str) -> bool:
 def _claim(p: PublishedAt, nodes: Mapping[str, Node]) -> str:
     if p.mode == "ingress":
         return f"{p.name} publishes it on every node"
-    places = [nodes[i].name if i in nodes else i[:12] for i in p.node_ids if i]
-    where = f" on {places[0]}" if len(places) == 1 else f" on {len(places)} nodes" if places else ""
+    names = [nodes[i].name if i in nodes else i[:12] for i in p.node_ids if i]
+    where = f" on {names[0]}" if len(names) == 1 else f" on {len(names)} nodes" if names else ""
     return f"{p.name} takes it{where}"

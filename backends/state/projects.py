@@ -65,23 +65,23 @@ def service_of(container: Container) -> str:
 
 
 def _grouped(containers: Iterable[Container]) -> Mapping[str, Project]:
-    found: dict[str, list[Container]] = {}
-    for one in containers:
-        if one.project and one.labels.get(f"{_LABEL}oneoff", "").lower() != "true":
-            found.setdefault(one.project, []).append(one)
-    return MappingProxyType({name: Project(name=name, containers=_ordered(all)) for name, all in found.items()})
+    by_project: dict[str, list[Container]] = {}
+    for container in containers:
+        if container.project and container.labels.get(f"{_LABEL}oneoff", "").lower() != "true":
+            by_project.setdefault(container.project, []).append(container)
+    return MappingProxyType({name: Project(name=name, containers=_ordered(all)) for name, all in by_project.items()})
 
 
 def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
     """Sorts containers by name, each behind those of the services that its own depends on."""
     named = sorted(containers, key=lambda one: (one.name, one.id))
     graph: TopologicalSorter[str] = TopologicalSorter()
-    for one in named:
+    for container in named:
         # ``db:service_healthy:false,cache:service_started:false``
-        wanted = one.labels.get(f"{_LABEL}depends_on", "").split(",")
-        graph.add(service_of(one), *(name for part in wanted if (name := part.partition(":")[0])))
+        dependencies = container.labels.get(f"{_LABEL}depends_on", "").split(",")
+        graph.add(service_of(container), *(name for part in dependencies if (name := part.partition(":")[0])))
     try:
-        place = {service: at for at, service in enumerate(graph.static_order())}
+        position = {service: at for at, service in enumerate(graph.static_order())}
     except CycleError:
         return tuple(named)
-    return tuple(sorted(named, key=lambda one: place[service_of(one)]))
+    return tuple(sorted(named, key=lambda one: position[service_of(one)]))

@@ -119,8 +119,8 @@ class Relations:
         """Returns the container of a task, where its node was asked."""
         if task.container_id in self.snapshot.containers:
             return self.snapshot.containers[task.container_id]
-        found = _OF_TASK.of(self.snapshot.containers, task.id)
-        return found[0] if found else None
+        containers = _OF_TASK.of(self.snapshot.containers, task.id)
+        return containers[0] if containers else None
 
     # -- networks ---------------------------------------------------------------------------------------
 
@@ -134,12 +134,12 @@ class Relations:
 
     def networks_of(self, service: Service) -> tuple[Network, ...]:
         """Returns the networks of a service by name, ``ingress`` included where it publishes through it."""
-        found: dict[str, Network] = {}
+        networks: dict[str, Network] = {}
         for target in (*(n.target for n in service.networks), *(v.network_id for v in service.virtual_ips)):
             network = self.network(target)
             if network is not None:
-                found[network.id] = network
-        return tuple(sorted(found.values(), key=lambda n: n.name))
+                networks[network.id] = network
+        return tuple(sorted(networks.values(), key=lambda n: n.name))
 
     def services_on(self, network: Network) -> tuple[Service, ...]:
         """Returns the services attached to a network, by name."""
@@ -204,7 +204,7 @@ class Relations:
             for id, count in _LIVE_TASKS.sizes(s.tasks).items():
                 if count > held.get(id, count):
                     held[id] = count
-            for id, count in standing.items():
+            for id, count in standalone.items():
                 held[id] = held.get(id, 0) + count
             nodes, networks = len(s.nodes), s.networks
             return {
@@ -212,8 +212,8 @@ class Relations:
                 for id, size in sizes.items()
             }
 
-        standing = _STANDING.sizes(s.containers)
-        return _FULLNESS.get((s.networks, s.services, s.tasks, s.nodes), build, hash(frozenset(standing.items())))
+        standalone = _STANDALONE.sizes(s.containers)
+        return _FULLNESS.get((s.networks, s.services, s.tasks, s.nodes), build, hash(frozenset(standalone.items())))
 
     # -- ports, users, stacks ---------------------------------------------------------------------------
 
@@ -221,14 +221,14 @@ class Relations:
     def ports(self) -> tuple[PublishedAt, ...]:
         """All published ports, by number, with their conflicts."""
         s = self.snapshot
-        standing = _PUBLISHING.of(s.containers, "")
+        standalone = _PUBLISHING.of(s.containers, "")
 
         def build() -> tuple[PublishedAt, ...]:
             services = [i for i in s.services.values() if i.ports]
             hosting = {i.id: self.tasks_of(i.id) for i in services if any(p.mode == "host" for p in i.ports)}
-            return published(services, hosting, standing, s.nodes)
+            return published(services, hosting, standalone, s.nodes)
 
-        return _PORTS.get((s.services, s.tasks, standing, s.nodes), build)
+        return _PORTS.get((s.services, s.tasks, standalone, s.nodes), build)
 
     def ports_of(self, key: Key) -> tuple[PublishedAt, ...]:
         """Returns the published ports of one service or container."""
@@ -264,10 +264,10 @@ class Relations:
 def relations(snapshot: Snapshot) -> Relations:
     """Returns the indices of a snapshot; cheap enough for every frame."""
     # Called once per row: nothing slower than this identity test.
-    known = _RELATIONS[0]
-    if known.snapshot is not snapshot:
-        known = _RELATIONS[0] = Relations(snapshot)
-    return known
+    cached = _RELATIONS[0]
+    if cached.snapshot is not snapshot:
+        cached = _RELATIONS[0] = Relations(snapshot)
+    return cached
 
 
 def _by_name(thing: Service | Container | Network) -> tuple[str, str]:
@@ -321,7 +321,7 @@ _OF_SERVICE: Grouping[Container] = Grouping(lambda c: (c.service_id,), _by_name)
 _OF_TASK: Grouping[Container] = Grouping(lambda c: (c.task_id,), _by_name)
 _OF_STACK: Grouping[Container] = Grouping(lambda c: (c.stack,), _by_name)
 _IN_NETWORK: Grouping[Container] = Grouping(_networks_of, _by_name)
-_STANDING: Grouping[Container] = Grouping(lambda c: () if c.task_id else _networks_of(c), _by_name)
+_STANDALONE: Grouping[Container] = Grouping(lambda c: () if c.task_id else _networks_of(c), _by_name)
 _PUBLISHING: Grouping[Container] = Grouping(_publishes, _by_name)
 _HOLDING: Grouping[Container] = Grouping(_held_by, _by_name)
 _SERVICES: Grouping[Service] = Grouping(_groups_of_service, _by_name)

@@ -16,7 +16,7 @@ from backends.state.wording import duration, listing, plural, short_image, times
 #: Window in seconds: a service is failing when fewer tasks run than wanted and one failed within it.
 FAILURE_WINDOW = 600.0
 #: Older tasks that the engine keeps of each replica by default: of one that fails again and again there were more.
-KEPT = 4
+TASK_HISTORY = 4
 #: Seconds that a replica must run to count as recovered after a failure: one that ends a moment after each start would
 #: else be healthy and failing in turns.
 SETTLING = 30.0
@@ -97,7 +97,7 @@ def task_word(task: Task, node: Node | None = None) -> str:
     return "waiting" if task.state in ("new", "allocated") else "starting"
 
 
-def _meant(task: Task) -> bool:
+def _is_desired(task: Task) -> bool:
     """Tells whether the swarm wants the task to run (or a job's task to complete)."""
     return task.desired_state not in ("shutdown", "remove")
 
@@ -112,17 +112,17 @@ def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tu
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
         groups.setdefault((t.slot, "") if t.slot else (0, t.node_id), []).append(t)
-    found: list[SlotHealth] = []
+    slots: list[SlotHealth] = []
     for (slot, _), members in sorted(groups.items()):
         members.sort(key=lambda t: t.created or 0.0, reverse=True)
-        meant = [t for t in members if _meant(t)]
-        current = next((t for t in meant if not t.is_over), meant[0] if meant else members[0])
+        desired = [t for t in members if _is_desired(t)]
+        current = next((t for t in desired if not t.is_over), desired[0] if desired else members[0])
         failures = sum(1 for t in members if t.failed and _failed_at(t) >= now - FAILURE_WINDOW)
         word = task_word(current, nodes.get(current.node_id))
         past = tuple(t for t in members if t is not current)
-        found.append(SlotHealth(slot, current.node_id, word, current, past, failures))
-    live = tuple(s for s in found if s.failures or (s.current is not None and _meant(s.current)))
-    return live or tuple(found)
+        slots.append(SlotHealth(slot, current.node_id, word, current, past, failures))
+    live = tuple(s for s in slots if s.failures or (s.current is not None and _is_desired(s.current)))
+    return live or tuple(slots)
 
 
 def service_health(
@@ -143,7 +143,7 @@ def service_health(
     if tasks is not None:
         live = [t for t in tasks if t.state == "running"]
         lost = sum(1 for t in live if getattr(nodes.get(t.node_id), "state", "") == "down")
-        seen = sum(1 for t in live if _meant(t) and getattr(nodes.get(t.node_id), "state", "") != "down")
+        seen = sum(1 for t in live if _is_desired(t) and getattr(nodes.get(t.node_id), "state", "") != "down")
         if not counts_newer or seen <= running <= seen + lost:
             running = seen
     wanted = wanted_tasks(service, nodes, tasks)
@@ -154,8 +154,8 @@ def service_health(
     failed.sort(key=_failed_at)
     error = _error(failed[-1]) if failed else ""
     until = _failed_at(failed[0]) + FAILURE_WINDOW if failed else None
-    waiting = [t for t in tasks or () if t.state == "pending" and _meant(t) and t.error]
-    full = (s.past[-1] for s in slots if s.failures and len(s.past) >= KEPT)
+    waiting = [t for t in tasks or () if t.state == "pending" and _is_desired(t) and t.error]
+    full = (s.past[-1] for s in slots if s.failures and len(s.past) >= TASK_HISTORY)
     at_least = any(_failed_at(oldest) >= now - FAILURE_WINDOW for oldest in full)
 
     base = ServiceHealth(
@@ -181,8 +181,8 @@ def service_health(
     # The oldest kept failure is not the first one where older ones were dropped, and moves with each new one.
     first = _failed_at(failed[0]) if failed and not at_least else None
     if running < wanted and failed:
-        story = _failures(slots, failed, at_least, nodes)
-        reason = f"{count} {'runs' if running == 1 else 'run'}; {story}"
+        details = _describe_failures(slots, failed, at_least, nodes)
+        reason = f"{count} {'runs' if running == 1 else 'run'}; {details}"
         return replace(base, word="failing", reason=reason, since=first)
     if (loop := exit_loop(service, slots, nodes, now)) is not None:
         reason = f"{count} {'runs' if running == 1 else 'run'}; {loop.reason}"
@@ -196,17 +196,19 @@ def service_health(
         return _rollout(base, service, tasks, now)
     if service.update and rollout in ("paused", "rollback_paused"):
         what = "rollback" if rollout == "rollback_paused" else "update"
-        said = service.update.message
-        reason = f"{count}; its {what} is paused: {said or 'the engine gives no reason'}"
+        update_message = service.update.message
+        reason = f"{count}; its {what} is paused: {update_message or 'the engine gives no reason'}"
         since = service.update.started
-        return replace(base, word="degraded", reason=reason, since=since, error=error or said)
+        return replace(base, word="degraded", reason=reason, since=since, error=error or update_message)
     if running < wanted:
         reason = count if tasks is not None else f"{count}; its tasks are not read yet"
         changed = max((t.since or t.created or 0.0 for t in tasks or ()), default=None)
         return replace(base, word="starting", reason=reason, since=changed)
-    settles = _settles(slots, failed, now)
+    settles = _recovery_time(slots, failed, now)
     if settles is not None:
-        reason = f"{count} {'runs' if running == 1 else 'run'} again; {_failures(slots, failed, at_least, nodes)}"
+        reason = (
+            f"{count} {'runs' if running == 1 else 'run'} again; {_describe_failures(slots, failed, at_least, nodes)}"
+        )
         until = settles if until is None else min(settles, until)
         return replace(base, word="failing", reason=reason, since=first, until=until)
     return replace(base, reason=count if running == wanted else f"{running} run, {wanted} wanted")
@@ -220,7 +222,7 @@ class ExitLoop(Struct, frozen=True):
     """Time at which the current tasks have outlived the loop."""
 
 
-def restarts_at_once(service: Service) -> bool:
+def restarts_immediately(service: Service) -> bool:
     """Tells whether the tasks of a service are meant to stay up: one that exits with 0 is replaced without a pause."""
     return not service.is_job and service.restart.condition == "any" and service.restart.delay < SCHEDULE_DELAY
 
@@ -229,7 +231,7 @@ def exit_loop(
     service: Service, slots: Sequence[SlotHealth], nodes: Mapping[str, Node], now: float, short: float = SHORT_RUN
 ) -> ExitLoop | None:
     """Finds replicas whose last tasks all exited with 0 within ``short`` seconds, since the last rollout began."""
-    if not restarts_at_once(service):
+    if not restarts_immediately(service):
         return None
     # Swarm creates the successor when a task ends, and starts it after the delay. Both times are the manager's.
     cycle = service.restart.delay + short
@@ -238,7 +240,7 @@ def exit_loop(
     needed = LOOP_EXITS + (service.restart.max_attempts == LOOP_EXITS)
     looping, ends = [], []
     for slot in slots:
-        if slot.current is None or not _meant(slot.current) or len(slot.past) < needed:
+        if slot.current is None or not _is_desired(slot.current) or len(slot.past) < needed:
             continue
         exited = slot.past[:needed]
         created = [task.created or 0.0 for task in (slot.current, *exited)]
@@ -248,7 +250,9 @@ def exit_loop(
             ends.append(created[0] + cycle)
     if not looping:
         return None
-    return ExitLoop(f"{_who(looping, nodes)} exited with 0 soon after each of the last {needed} starts", min(ends))
+    return ExitLoop(
+        f"{_slots_subject(looping, nodes)} exited with 0 soon after each of the last {needed} starts", min(ends)
+    )
 
 
 def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> bool:
@@ -279,9 +283,9 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
     """The newest task of each replica that exited with 0 and is not going to be restarted, or only on a schedule. Not
     for jobs."""
     always = service.restart.condition == "any"
-    if restarts_at_once(service) and not service.restart.max_attempts:
+    if restarts_immediately(service) and not service.restart.max_attempts:
         return []
-    if always and not restarts_at_once(service):
+    if always and not restarts_immediately(service):
         # The next run waits for its time with the desired state ready, and then takes a moment to start.
         tasks = [t for t in tasks if t.is_over or t.state in ("running", "pending")]
     newest = {(t.slot, "" if t.slot else t.node_id): t for t in sorted(tasks, key=lambda t: t.created or 0.0)}
@@ -305,13 +309,13 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
     return replace(base, word="complete", reason=reason)
 
 
-def _settles(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
+def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
     """Returns the time at which the last replica that failed repeatedly counts as recovered; ``None`` where none is
     settling."""
     # Also of a task that did not run yet when it was read: newer counts say that it does.
     ids = {t.id for t in failed}
     again = (s.current for s in slots if s.failures > 1 and s.current and any(t.id in ids for t in s.past))
-    starts = (task.since for task in again if task.state == "running" or _meant(task))
+    starts = (task.since for task in again if task.state == "running" or _is_desired(task))
     ends = [at + SETTLING for at in starts if at is not None and now < at + SETTLING]
     return max(ends, default=None)
 
@@ -332,9 +336,9 @@ def wanted_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[Ta
         return service.replicas if service.replicas is not None else service.desired
     if service.mode is Mode.GLOBAL_JOB:
         # The engine's count leaves out the tasks that have completed, and those that failed for good.
-        used = {t.node_id for t in tasks or () if t.iteration == service.iteration and (_meant(t) or t.failed)}
+        used = {t.node_id for t in tasks or () if t.iteration == service.iteration and (_is_desired(t) or t.failed)}
         return len(used) or service.desired + service.completed
-    held = {t.node_id for t in tasks or () if _meant(t)}
+    held = {t.node_id for t in tasks or () if _is_desired(t)}
     if service.mode is Mode.GLOBAL and nodes:
         constraints = [c for c in map(parse_constraint, service.constraints) if c is not None]
         fitting = [n for n in nodes.values() if n.state != "down" and all(satisfies(n, c) for c in constraints)]
@@ -351,19 +355,21 @@ def _error(task: Task) -> str:
     return text
 
 
-def _failures(slots: Sequence[SlotHealth], failed: Sequence[Task], at_least: bool, nodes: Mapping[str, Node]) -> str:
+def _describe_failures(
+    slots: Sequence[SlotHealth], failed: Sequence[Task], at_least: bool, nodes: Mapping[str, Node]
+) -> str:
     ids = {t.id for t in failed}
     bad = [s for s in slots if any(t is not None and t.id in ids for t in (s.current, *s.past))]
     number = f"at least {times(len(failed))}" if at_least else times(len(failed))
-    return f"{_who(bad, nodes)} failed {number} in {duration(FAILURE_WINDOW)}"
+    return f"{_slots_subject(bad, nodes)} failed {number} in {duration(FAILURE_WINDOW)}"
 
 
-def _who(slots: Sequence[SlotHealth], nodes: Mapping[str, Node]) -> str:
+def _slots_subject(slots: Sequence[SlotHealth], nodes: Mapping[str, Node]) -> str:
     """``slots 1 and 2 have``, ``on worker-1 it has``."""
     if not slots:
         return "it has"
     if slots[0].slot:
-        names = listing([str(s.slot) for s in slots], most=6)
+        names = listing([str(s.slot) for s in slots], max_items=6)
         return f"slot {names} has" if len(slots) == 1 else f"slots {names} have"
     return f"on {listing([nodes[s.node_id].name if s.node_id in nodes else s.node_id[:12] for s in slots])} it has"
 
@@ -380,7 +386,7 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
         reason = verb if same else f"{verb} to {image}"
         return replace(base, word="updating", reason=reason, since=update.started)
     start = update.started or 0.0
-    live = [t for t in tasks if t.state == "running" and _meant(t)]
+    live = [t for t in tasks if t.state == "running" and _is_desired(t)]
     if same:
         done = sum(1 for t in live if (t.created or 0.0) >= start)
         what = "rolled back" if back else "restarted"
@@ -406,14 +412,14 @@ def _job(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, wa
     done = service.completed
     if tasks is not None:
         done = max(
-            done, sum(1 for t in tasks if t.state == "complete" and _meant(t) and t.iteration == service.iteration)
+            done, sum(1 for t in tasks if t.state == "complete" and _is_desired(t) and t.iteration == service.iteration)
         )
     count = f"{done} of {base.wanted} completed"
     if base.wanted and done >= base.wanted:
         return replace(base, word="complete", reason=count)
     if base.failures and not base.running:
-        story = f"{count}; failed {times(base.failures)} in {duration(FAILURE_WINDOW)}"
-        return replace(base, word="failing", reason=story)
+        reason = f"{count}; failed {times(base.failures)} in {duration(FAILURE_WINDOW)}"
+        return replace(base, word="failing", reason=reason)
     if waiting and not base.running:
         return _pending(base, count, waiting)
     if base.running:

@@ -13,7 +13,7 @@ from types import MappingProxyType
 
 from backends.model import EMPTY, Changes, Event, Snapshot
 from backends.model.load import NodeLoad
-from backends.state.fold.fold import Folded, fold
+from backends.state.fold.fold import FoldResult, fold
 from backends.state.fold.inputs import EngineEvents, Input
 
 _ORDER = attrgetter("order")
@@ -46,7 +46,7 @@ class EventRing:
         self._seen: set[int] = set()
         self._seen_before: set[int] = set()
         """What ``_seen`` had when it was last full."""
-        self._unnoted: deque[Event] = deque(maxlen=self._memory)
+        self._unindexed: deque[Event] = deque(maxlen=self._memory)
         """Events that are not in ``_seen`` yet: as long as each is newer than all before it, nobody asks."""
         self._newest = 0.0
         self._last_late = 0
@@ -60,12 +60,12 @@ class EventRing:
         """Tells whether this event was added before, as far back as is remembered."""
         if event.time > self._newest and event.action != "remove":
             return False
-        if self._unnoted:
+        if self._unindexed:
             if len(self._seen) > self._memory:
                 self._seen, self._seen_before = set(), self._seen
-            self._seen.update(map(identity, self._unnoted))
-            self._unnoted.clear()
-        return (known := identity(event)) in self._seen or known in self._seen_before
+            self._seen.update(map(identity, self._unindexed))
+            self._unindexed.clear()
+        return (key := identity(event)) in self._seen or key in self._seen_before
 
     def add(self, events: Iterable[Event]) -> int:
         """Adds the new ones; returns their number."""
@@ -82,7 +82,7 @@ class EventRing:
             if event.time > self._newest:
                 self._newest = event.time
             self._arrived.append(event)
-            self._unnoted.append(event)
+            self._unindexed.append(event)
         self._total += added
         # Cut in steps: dropping the first of a long list one by one would move it each time.
         if len(self._ordered) > self._capacity + self._capacity // 50:
@@ -117,40 +117,40 @@ class Store:
         self.events = EventRing(capacity)
         self._listeners: list[Callable[[Changes], None]] = []
 
-    def apply(self, inputs: Sequence[Input]) -> Folded:
+    def apply(self, inputs: Sequence[Input]) -> FoldResult:
         """Folds inputs into the snapshot. Leaves out events already reported by this or another engine."""
-        new = [self._without_doubles(i) if isinstance(i, EngineEvents) else i for i in inputs]
+        new = [self._without_duplicates(i) if isinstance(i, EngineEvents) else i for i in inputs]
         folded = fold(self.snapshot, new)
         added = self.events.add(folded.events)
         self.snapshot = folded.snapshot
         changes = replace(folded.changes, events=added)
         if changes:
-            self.tell(changes)
+            self.notify(changes)
         return folded
 
-    def measure(self, load: Mapping[str, NodeLoad]) -> None:
+    def update_load(self, load: Mapping[str, NodeLoad]) -> None:
         """Takes new figures of some nodes. One that has neither figures nor a problem is dropped: it has left."""
-        known = {**self.snapshot.load, **load}
-        known = {node_id: one for node_id, one in known.items() if one.at or one.problem}
-        self.snapshot = replace(self.snapshot, load=MappingProxyType(known))
-        self.tell(Changes(load=True))
+        merged = {**self.snapshot.load, **load}
+        merged = {node_id: node_load for node_id, node_load in merged.items() if node_load.at or node_load.problem}
+        self.snapshot = replace(self.snapshot, load=MappingProxyType(merged))
+        self.notify(Changes(load=True))
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
         """Calls ``listener`` after each change; returns a function that ends this."""
         self._listeners.append(listener)
 
-        def end() -> None:
+        def unsubscribe() -> None:
             if listener in self._listeners:
                 self._listeners.remove(listener)
 
-        return end
+        return unsubscribe
 
-    def _without_doubles(self, told: EngineEvents) -> EngineEvents:
-        known = self.events.has
-        new = [e for e in told.events if not known(e)]
-        return told if len(new) == len(told.events) else replace(told, events=new)
+    def _without_duplicates(self, batch: EngineEvents) -> EngineEvents:
+        is_known = self.events.has
+        new = [e for e in batch.events if not is_known(e)]
+        return batch if len(new) == len(batch.events) else replace(batch, events=new)
 
-    def tell(self, changes: Changes) -> None:
+    def notify(self, changes: Changes) -> None:
         """Tells listeners of a change, also of one outside the snapshot."""
         for listener in tuple(self._listeners):
             try:

@@ -21,10 +21,10 @@ EXIT_MEANINGS = {
 }
 
 
-def listing(words: Sequence[str], most: int = 4) -> str:
+def listing(words: Sequence[str], max_items: int = 4) -> str:
     """Joins words: ``a``, ``a and b``, ``a, b and c``; beyond ``most``: ``a, b, c and 7 more``."""
-    if len(words) > most:
-        words = [*words[: most - 1], f"{len(words) - most + 1} more"]
+    if len(words) > max_items:
+        words = [*words[: max_items - 1], f"{len(words) - max_items + 1} more"]
     if len(words) < 2:
         return "".join(words)
     return f"{', '.join(words[:-1])} and {words[-1]}"
@@ -57,7 +57,7 @@ def image_change(old: str, new: str) -> str:
     return f"{before} → {after}"
 
 
-def differing(old: str, new: str, width: int) -> tuple[str, str]:
+def truncate_at_difference(old: str, new: str, width: int) -> tuple[str, str]:
     """Two texts in at most ``width`` characters each, cut so that their first difference shows."""
     if max(len(old), len(new)) <= width:
         return old, new

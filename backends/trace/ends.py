@@ -10,13 +10,13 @@ from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snap
 from backends.state.relations import relations
 
 #: Networks without addresses of their own. On the first, containers have those of their node.
-_OF_THE_NODE, _NONE = "host", "none"
+_HOST, _NONE = "host", "none"
 #: States of tasks that their node has taken up, and that do not run yet.
-BEGUN = ("preparing", "starting")
+STARTING_STATES = ("preparing", "starting")
 
 
 @dataclass(frozen=True, slots=True)
-class Spot:
+class TraceEndpoint:
     """One place where packets leave or arrive: a container, or a node itself."""
 
     name: str
@@ -28,12 +28,12 @@ class Spot:
 
 
 @dataclass(frozen=True, slots=True)
-class End:
+class TraceEnd:
     """One end as it was meant."""
 
     name: str
     key: Key | None = None
-    spots: tuple[Spot, ...] = ()
+    endpoints: tuple[TraceEndpoint, ...] = ()
     """Its running replicas."""
     service: Service | None = None
     """Its service; for a port of a node, the one that publishes it."""
@@ -41,27 +41,27 @@ class End:
     """Networks that it is on, or would be once it runs; without the one for published ports."""
     host: str = ""
     """Name or address, for an end outside of the swarm."""
-    behind: tuple[Spot, ...] = ()
+    backends: tuple[TraceEndpoint, ...] = ()
     """Containers that a published port of a node leads to."""
 
     @property
     def is_node(self) -> bool:
         """True for the machine itself, and for what runs in its network."""
-        return bool(self.spots) and not any(spot.id for spot in self.spots)
+        return bool(self.endpoints) and not any(endpoint.id for endpoint in self.endpoints)
 
 
-def end_of(snapshot: Snapshot, key: Key) -> End:
+def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
     """Returns an object of the swarm as an end. Raises ``LookupError`` with a sentence where it has gone."""
     index = relations(snapshot)
     if key.id not in getattr(snapshot, f"{key.kind.value}s"):
         raise LookupError(f"The {key.kind.value} is gone.")
     if key.kind is Kind.NODE:
         name = index.node_names[key.id]
-        return End(name, key, (_of_node(snapshot, name, key.id),))
+        return TraceEnd(name, key, (_of_node(snapshot, name, key.id),))
     if key.kind is Kind.SERVICE:
         service = snapshot.services[key.id]
         running = [task for task in index.tasks_of(key.id) if _runs(task)]
-        return End(
+        return TraceEnd(
             service.name,
             key,
             _distinct([_of_task(snapshot, task) for task in running]),
@@ -70,10 +70,10 @@ def end_of(snapshot: Snapshot, key: Key) -> End:
         )
     if key.kind is Kind.TASK:
         task = snapshot.tasks[key.id]
-        spots = (_of_task(snapshot, task),) if task.state == "running" and task.container_id else ()
-        found = [snapshot.networks.get(one.network_id) for one in task.networks]
-        networks = tuple(network for network in found if network is not None and _has_addresses(network))
-        return End(index.task_name(task), key, spots, snapshot.services.get(task.service_id), networks)
+        endpoints = (_of_task(snapshot, task),) if task.state == "running" and task.container_id else ()
+        task_networks = [snapshot.networks.get(one.network_id) for one in task.networks]
+        networks = tuple(network for network in task_networks if network is not None and _has_addresses(network))
+        return TraceEnd(index.task_name(task), key, endpoints, snapshot.services.get(task.service_id), networks)
     container = snapshot.containers[key.id]
     if container.task_id in snapshot.tasks:
         return replace(end_of(snapshot, Key(Kind.TASK, container.task_id)), key=key)
@@ -81,79 +81,97 @@ def end_of(snapshot: Snapshot, key: Key) -> End:
     owner = snapshot.containers.get(container.network_mode.removeprefix("container:"), container)
     attached = _networks_of(snapshot, owner)
     addresses = {network.id: address for network, address in attached if address}
-    spot = Spot(container.name, container.node_id, container.id, addresses)
-    if owner.network_mode == _OF_THE_NODE:
-        spot = _of_node(snapshot, container.name, container.node_id)
-    spots = (spot,) if container.state in RUNNING else ()
-    return End(container.name, key, spots, None, tuple(network for network, _ in attached))
+    endpoint = TraceEndpoint(container.name, container.node_id, container.id, addresses)
+    if owner.network_mode == _HOST:
+        endpoint = _of_node(snapshot, container.name, container.node_id)
+    endpoints = (endpoint,) if container.state in RUNNING else ()
+    return TraceEnd(container.name, key, endpoints, None, tuple(network for network, _ in attached))
 
 
-def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> End:
+def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> TraceEnd:
     """Returns a port of a node as an end; without a node, of all on which it is published. Raises ``LookupError``."""
-    found = [one for one in relations(snapshot).ports if (one.port, one.protocol) == (port, protocol)]
+    ports = [one for one in relations(snapshot).ports if (one.port, one.protocol) == (port, protocol)]
     nodes = [node_id]
     if not node_id:
-        there = {id for one in found for id in one.node_ids}
+        publishing_nodes = {id for one in ports for id in one.node_ids}
         nodes = [
-            node.id for node in snapshot.nodes.values() if node.state == "ready" and (not there or node.id in there)
+            node.id
+            for node in snapshot.nodes.values()
+            if node.state == "ready" and (not publishing_nodes or node.id in publishing_nodes)
         ]
     if not snapshot.nodes:
         raise LookupError("Published ports are traced on the nodes of a swarm, and this engine is in none.")
     if not nodes:
         raise LookupError(f"No node that publishes port {port} is up.")
     ends = [end_of(snapshot, Key(Kind.NODE, id)) for id in nodes]
-    end = replace(ends[0], name=ends[0].name if node_id else "every node", spots=tuple(one.spots[0] for one in ends))
-    for one in found:
-        if not one.node_ids or set(nodes) & set(one.node_ids):
-            key = Key(Kind.SERVICE, one.service_id) if one.service_id else Key(Kind.CONTAINER, one.container_id)
-            spots = end_of(snapshot, key).spots
-            mine = spots if one.mode == "ingress" else tuple(spot for spot in spots if spot.node_id in nodes)
+    end = replace(
+        ends[0], name=ends[0].name if node_id else "every node", endpoints=tuple(one.endpoints[0] for one in ends)
+    )
+    for published_port in ports:
+        if not published_port.node_ids or set(nodes) & set(published_port.node_ids):
+            key = (
+                Key(Kind.SERVICE, published_port.service_id)
+                if published_port.service_id
+                else Key(Kind.CONTAINER, published_port.container_id)
+            )
+            endpoints = end_of(snapshot, key).endpoints
+            backends = (
+                endpoints
+                if published_port.mode == "ingress"
+                else tuple(endpoint for endpoint in endpoints if endpoint.node_id in nodes)
+            )
             networks = tuple(network for network in snapshot.networks.values() if network.ingress)
-            return replace(end, behind=mine, service=snapshot.services.get(one.service_id), networks=networks)
+            return replace(
+                end, backends=backends, service=snapshot.services.get(published_port.service_id), networks=networks
+            )
     return end
 
 
-def _distinct(spots: list[Spot]) -> tuple[Spot, ...]:
+def _distinct(endpoints: list[TraceEndpoint]) -> tuple[TraceEndpoint, ...]:
     """Tells tasks of a global service apart where nodes have the same name."""
-    count = Counter(one.name for one in spots)
+    count = Counter(one.name for one in endpoints)
     return tuple(
-        one if count[one.name] == 1 else replace(one, name=f"{one.name} ({one.node_id[:12]})") for one in spots
+        one if count[one.name] == 1 else replace(one, name=f"{one.name} ({one.node_id[:12]})") for one in endpoints
     )
 
 
 def _has_addresses(network: Network) -> bool:
-    return not network.ingress and network.name not in (_OF_THE_NODE, _NONE)
+    return not network.ingress and network.name not in (_HOST, _NONE)
 
 
 def _runs(task: Task) -> bool:
     return task.state == "running" and task.desired_state == "running" and bool(task.container_id)
 
 
-def _of_task(snapshot: Snapshot, task: Task) -> Spot:
+def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
     name = relations(snapshot).task_name(task)
-    if any(one.network_name == _OF_THE_NODE for one in task.networks):
+    if any(one.network_name == _HOST for one in task.networks):
         return _of_node(snapshot, name, task.node_id)
     # The swarm does not know the addresses that a node's own driver gives out, as macvlan does.
     addresses = {one.network_id: "".join(one.addresses[:1]).partition("/")[0] for one in task.networks}
-    return Spot(name, task.node_id, task.container_id, addresses)
+    return TraceEndpoint(name, task.node_id, task.container_id, addresses)
 
 
-def _of_node(snapshot: Snapshot, name: str, node_id: str) -> Spot:
+def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
     """Returns a node, or what runs in its network. On its bridges it has the gateway's address, which not every engine
     tells: then the subnet stands for it."""
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}
-    return Spot(name, node_id, "", addresses)
+    return TraceEndpoint(name, node_id, "", addresses)
 
 
 def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network, str]]:
     """Returns the networks of a container with its address on each. A local network is its node's own."""
-    found = []
-    for one in container.networks:
-        network = snapshot.networks.get(one.network_id) or next(
-            (n for n in snapshot.networks.values() if n.name == one.network and n.node_id in ("", container.node_id)),
+    attached = []
+    for attachment in container.networks:
+        network = snapshot.networks.get(attachment.network_id) or next(
+            (
+                n
+                for n in snapshot.networks.values()
+                if n.name == attachment.network and n.node_id in ("", container.node_id)
+            ),
             None,
         )
         if network is not None and _has_addresses(network):
-            found.append((network, one.ipv4.partition("/")[0]))
-    return found
+            attached.append((network, attachment.ipv4.partition("/")[0]))
+    return attached

@@ -6,38 +6,38 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
-from backends.faults.fault import Cause, Fault, Where
-from backends.faults.node import opening
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.node import allow_command
 from backends.faults.rules import faults
-from backends.inside import answers
+from backends.inside import responses
 from backends.model import Network, Snapshot
 from backends.quoting import command_line
-from backends.trace.ends import End, Spot
-from backends.trace.evidence import MOST, Evidence, common, names_of, virtual
-from backends.trace.report import Hop, Result
+from backends.trace.ends import TraceEnd, TraceEndpoint
+from backends.trace.evidence import MAX_REPLICAS, Evidence, common, names_of, virtual
+from backends.trace.report import HopResult, TraceHop
 
 #: What a judge says of its hop: the hop, and the fault where it is at fault.
-Judged = tuple[Hop, Fault | None]
+HopOutcome = tuple[TraceHop, NetworkFault | None]
 
 
 @dataclass(frozen=True)
 class Pair:
     """Source and target of one way, by one port. ``rules`` are the faults that show without any test."""
 
-    seen: Evidence
-    a: Spot
-    b: Spot | None
+    evidence: Evidence
+    a: TraceEndpoint
+    b: TraceEndpoint | None
     """``None`` where nothing of the target runs."""
     port: int
-    rules: tuple[Fault, ...]
+    rules: tuple[NetworkFault, ...]
 
     @property
     def snapshot(self) -> Snapshot:
-        return self.seen.view.snapshot
+        return self.evidence.view.snapshot
 
     @property
-    def target(self) -> End:
-        return self.seen.target
+    def target(self) -> TraceEnd:
+        return self.evidence.target
 
     @property
     def to(self) -> str:
@@ -49,24 +49,24 @@ class Pair:
     def networks(self) -> tuple[Network, ...]:
         """Networks that both ends are on, the one first that the target's name leads to."""
         if self.b is not None:
-            found = [self.snapshot.networks.get(id) for id in common(self.a, self.b)]
-            return tuple(sorted((one for one in found if one is not None and not one.ingress), key=self._is_unnamed))
+            shared = [self.snapshot.networks.get(id) for id in common(self.a, self.b)]
+            return tuple(sorted((one for one in shared if one is not None and not one.ingress), key=self._is_unnamed))
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _is_unnamed(self, network: Network) -> bool:
         """Tells whether the target's name leads to other networks than this one."""
         own = {
             *virtual(self.target.service, [network.id]),
-            *(one.addresses.get(network.id) for one in self.target.spots),
+            *(one.addresses.get(network.id) for one in self.target.endpoints),
         }
-        named = (self.seen.named.get((self.a.name, name)) for name in names_of(self.target))
+        named = (self.evidence.lookups.get((self.a.name, name)) for name in names_of(self.target))
         return not any(one is not None and own.intersection(one.addresses) for one in named)
 
     @property
     def address(self) -> str:
         """The target's own address on the first network that both are on."""
         if self.target.is_node and self.b is not None:
-            return self.seen.view.address(self.b.node_id)
+            return self.evidence.view.address(self.b.node_id)
         return self.b.addresses[self.networks[0].id] if self.b is not None and self.networks else ""
 
     @property
@@ -78,87 +78,89 @@ class Pair:
     def addresses(self) -> set[str]:
         """All addresses of the target, on whatever network."""
         service = self.target.service
-        found = {one.address.partition("/")[0] for one in service.virtual_ips} if service is not None else set()
-        return found | {address for spot in self.target.spots for address in spot.addresses.values()}
+        virtual_ips = {one.address.partition("/")[0] for one in service.virtual_ips} if service is not None else set()
+        return virtual_ips | {address for endpoint in self.target.endpoints for address in endpoint.addresses.values()}
 
     @property
-    def call(self) -> answers.Connected | None:
+    def connection(self) -> responses.ConnectResult | None:
         """Result of the connection to the target's own address."""
-        return self.seen.connected.get((self.a.name, self.address, self.port))
+        return self.evidence.connected.get((self.a.name, self.address, self.port))
 
     @property
-    def inside(self) -> answers.Inside | None:
+    def inside(self) -> responses.ContainerNetState | None:
         """The target's container."""
-        return self.seen.view.containers.get(self.b.id) if self.b is not None else None
+        return self.evidence.view.containers.get(self.b.id) if self.b is not None else None
 
     @property
-    def apart(self) -> bool:
+    def cross_node(self) -> bool:
         """True if both ends are on different nodes."""
         return self.b is not None and self.a.node_id != self.b.node_id
 
-    def node(self, spot: Spot) -> str:
+    def node(self, endpoint: TraceEndpoint) -> str:
         """Returns the name of a spot's node."""
-        return self.seen.view.name(spot.node_id)
+        return self.evidence.view.name(endpoint.node_id)
 
-    def where(self, node: str = "") -> Where:
+    def where(self, node: str = "") -> FaultLocation:
         """Returns this way as the place of a fault."""
-        return Where(node, self.a.name, self.b.name if self.b is not None else self.target.name)
+        return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
-    def fault(self, cause: Cause, sentence: str, mend: str = "", on: str = "", *evidence: str, node: str = "") -> Fault:
+    def fault(
+        self, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
+    ) -> NetworkFault:
         """Returns a fault of this way."""
-        return Fault(cause, sentence, self.where(node), mend, on, tuple(filter(None, evidence)))
+        return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
-    def opening(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
+    def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
         """Returns the commands that let a sender's packets in at a node."""
-        node, after = self.seen.view.nodes.get(node_id), self.seen.rules.get(node_id)
+        node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
-        return opening(texts, source, *ports, arrived=arrived)
+        return allow_command(texts, source, *ports, arrived=arrived)
 
-    def switched_off(self, address: str) -> Fault | None:
+    def overlay_interface_fault(self, address: str) -> NetworkFault | None:
         """Returns the fault of a part of the overlay without which an address is not reached."""
-        causes = (Cause.INTERFACE_DOWN, Cause.INTERFACE_TAKEN_OVER)
-        return next((one for one in self.known(*causes) if one.networks and one.address in ("", address)), None)
+        causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
+        return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
-    def known(self, *causes: Cause) -> Iterator[Fault]:
+    def known_faults(self, *causes: FaultCause) -> Iterator[NetworkFault]:
         """Yields the faults of some causes that concern this way: of its nodes, and of its networks."""
         names = {self.node(self.a), *((self.node(self.b),) if self.b is not None else ())}
         ids = {network.id for network in (*self.networks, *self.target.networks)}
-        for one in self.rules:
-            if one.cause not in causes or (one.networks and not ids & one.networks):
+        for fault in self.rules:
+            if fault.cause not in causes or (fault.networks and not ids & fault.networks):
                 continue
             service = self.target.service.name if self.target.service is not None else ""
-            if {one.where.node, one.where.source, one.where.target} <= names | {"", self.target.name, service}:
-                yield one
+            if {fault.where.node, fault.where.source, fault.where.target} <= names | {"", self.target.name, service}:
+                yield fault
 
 
-def inside(spot: Spot, command: str) -> str:
+def in_namespace(endpoint: TraceEndpoint, command: str) -> str:
     """Makes a command run in the network of a container."""
-    enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', spot.id[:12])}) -n"
+    enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', endpoint.id[:12])}) -n"
     return f"{enter} {command}"
 
 
-def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> Judged:
+def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutcome:
     """A hop without a fault."""
-    return Hop(name, Result.PASS, evidence, details, ms), None
+    return TraceHop(name, HopResult.PASS, evidence, details, ms), None
 
 
-def unknown(name: str, why: str, *details: str) -> Judged:
+def unknown(name: str, why: str, *details: str) -> HopOutcome:
     """A hop that could not be tested, or that says nothing after an earlier fault."""
-    return Hop(name, Result.UNKNOWN, why, details), None
+    return TraceHop(name, HopResult.UNKNOWN, why, details), None
 
 
-def failed(name: str, fault: Fault, evidence: str = "", *details: str) -> Judged:
+def failed(name: str, fault: NetworkFault, evidence: str = "", *details: str) -> HopOutcome:
     """A hop that is at fault."""
-    return Hop(name, Result.FAIL, evidence or fault.sentence, (*details, *fault.evidence)), fault
+    return TraceHop(name, HopResult.FAIL, evidence or fault.message, (*details, *fault.evidence)), fault
 
 
-def pairs_of(seen: Evidence) -> list[Pair]:
+def pairs_of(evidence: Evidence) -> list[Pair]:
     """Returns all ways that were tried."""
-    rules, ports = faults(seen.view), seen.ports or (0,)
-    targets: list[Spot | None] = [*seen.target.spots[:MOST]] or [None]
+    rules, ports = faults(evidence.view), evidence.ports or (0,)
+    targets: list[TraceEndpoint | None] = [*evidence.target.endpoints[:MAX_REPLICAS]] or [None]
     return [
-        Pair(seen, a, b, port, rules)
-        for a in seen.source.spots[:MOST]
+        Pair(evidence, a, b, port, rules)
+        for a in evidence.source.endpoints[:MAX_REPLICAS]
         for b in targets
         for port in ports
         if b is None or a.name != b.name or len(targets) == 1

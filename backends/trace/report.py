@@ -6,15 +6,15 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from backends.faults.fault import Fault, Where
-from backends.inside.entrance import Entered
+from backends.faults.fault import FaultLocation, NetworkFault
+from backends.inside.probes import NodeAccess
 from backends.redaction import redacted_text
 
 #: Hop that decides: whether the connection was made.
 PORT = "port"
 
 
-class Result(StrEnum):
+class HopResult(StrEnum):
     """Result of one hop."""
 
     PASS = "pass"
@@ -22,7 +22,7 @@ class Result(StrEnum):
     UNKNOWN = "unknown"
 
 
-class Verdict(StrEnum):
+class TraceVerdict(StrEnum):
     """Whether A reaches B."""
 
     REACHED = "reached"
@@ -31,11 +31,11 @@ class Verdict(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Hop:
+class TraceHop:
     """One step on the way, and how its result is known."""
 
     name: str
-    result: Result
+    result: HopResult
     evidence: str
     details: tuple[str, ...] = ()
     """More lines of evidence."""
@@ -47,66 +47,69 @@ class Hop:
 
 
 @dataclass(frozen=True, slots=True)
-class Try:
+class TracedPath:
     """The way from one replica of A to one of B."""
 
     source: str
     target: str
-    hops: tuple[Hop, ...]
-    fault: Fault | None = None
+    hops: tuple[TraceHop, ...]
+    fault: NetworkFault | None = None
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> TraceVerdict:
         """Returns what its hops say."""
-        if self.fault is not None or any(hop.result is Result.FAIL for hop in self.hops):
-            return Verdict.BLOCKED
-        reached = any(hop.name == PORT and hop.result is Result.PASS for hop in self.hops)
-        return Verdict.REACHED if reached else Verdict.UNKNOWN
+        if self.fault is not None or any(hop.result is HopResult.FAIL for hop in self.hops):
+            return TraceVerdict.BLOCKED
+        reached = any(hop.name == PORT and hop.result is HopResult.PASS for hop in self.hops)
+        return TraceVerdict.REACHED if reached else TraceVerdict.UNKNOWN
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class TraceReport:
     """Answer to one trace."""
 
     source: str
     target: str
     """As they were meant, the port included."""
-    sentence: str
-    tries: tuple[Try, ...] = ()
+    message: str
+    paths: tuple[TracedPath, ...] = ()
     """The one that is told of comes first."""
     also: str = ""
     """What else suffers from it."""
     seconds: float = 0.0
-    nodes: tuple[Entered, ...] = ()
+    nodes: tuple[NodeAccess, ...] = ()
     """How each node was entered, or why not."""
     at: float = field(default=0.0, compare=False)
 
     @property
-    def first(self) -> Try:
+    def first(self) -> TracedPath:
         """Returns the way that is told of."""
-        return self.tries[0] if self.tries else Try(self.source, self.target, ())
+        return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> TraceVerdict:
         """Returns the worst of all ways."""
-        found = {one.verdict for one in self.tries}
-        return next((one for one in (Verdict.BLOCKED, Verdict.UNKNOWN) if one in found or not found), Verdict.REACHED)
+        verdicts = {one.verdict for one in self.paths}
+        return next(
+            (one for one in (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN) if one in verdicts or not verdicts),
+            TraceVerdict.REACHED,
+        )
 
     @property
-    def fault(self) -> Fault | None:
+    def fault(self) -> NetworkFault | None:
         """Returns what is to be mended."""
         return self.first.fault
 
     def record(self) -> dict[str, Any]:
         """Returns it as scripts get it."""
         fault = self.fault
-        where = fault.where if fault is not None else Where("", self.first.source, self.first.target)
+        where = fault.where if fault is not None else FaultLocation("", self.first.source, self.first.target)
         return {
             "verdict": self.verdict.value,
             "cause": fault.cause.value if fault is not None else "",
-            "sentence": self.sentence,
-            "mend": fault.mend if fault is not None else "",
-            "mend_on": fault.mend_on if fault is not None else "",
+            "sentence": self.message,
+            "mend": fault.fix if fault is not None else "",
+            "mend_on": fault.fix_on if fault is not None else "",
             "where": where.record(),
             "hops": [
                 {"name": hop.name, "result": hop.result.value, "evidence": hop.evidence, "details": list(hop.details)}

@@ -7,24 +7,24 @@ from dataclasses import replace
 
 from backends.api import Cluster
 from backends.model import Key, Kind
-from backends.trace.ends import End, end_of, published
+from backends.trace.ends import TraceEnd, end_of, published
+from backends.trace.evaluate import report
 from backends.trace.evidence import Tester
-from backends.trace.judge import report
-from backends.trace.report import Report
+from backends.trace.report import TraceReport
 
 
-async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> Report:
+async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> TraceReport:
     """Finds out whether ``source`` reaches ``target``: an object of the swarm, an address outside, or, where it is
     empty, a published port on every node. What could not be tested is unknown. Raises ``LookupError`` with a sentence
     where an end has gone."""
-    began, snapshot = time.monotonic(), cluster.snapshot
+    started, snapshot = time.monotonic(), cluster.snapshot
     if target == "":
         to = published(snapshot, "", port, protocol)
     elif isinstance(target, str):
-        to = End(target, host=target)
+        to = TraceEnd(target, host=target)
     elif target.kind is Kind.NODE:
         to = published(snapshot, target.id, port, protocol)
     else:
         to = end_of(snapshot, target)
-    seen = await Tester(cluster, end_of(snapshot, source), to, port, protocol).evidence()
-    return replace(report(seen), seconds=time.monotonic() - began, at=time.time())
+    evidence = await Tester(cluster, end_of(snapshot, source), to, port, protocol).evidence()
+    return replace(report(evidence), seconds=time.monotonic() - started, at=time.time())

@@ -4,75 +4,75 @@ from __future__ import annotations
 
 import time
 
-from backends.faults.fault import Cause, Fault
+from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.node import delete_rule, rules
-from backends.inside import answers
+from backends.inside import responses
 from backends.model import Task
 from backends.quoting import command_line
-from backends.state.judged import services_health
+from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.state.wording import listing
-from backends.trace.ends import BEGUN
+from backends.trace.ends import STARTING_STATES
 from backends.trace.evidence import LOOPBACK
-from backends.trace.pair import Judged, Pair, failed, inside, passed, unknown
-from backends.trace.path import cut_off
+from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
+from backends.trace.path import unreachable_node_fault
 from backends.trace.report import PORT
 
 TASK, LISTENER = "task", "listener"
 #: Seconds for which a task may be starting before its health check counts as the cause.
 _STARTING = 15.0
 #: What rules of a packet filter do, by their target.
-_DOES = {"DROP": "drops", "REJECT": "refuses", "REDIRECT": "redirects", "DNAT": "redirects"}
+_RULE_VERBS = {"DROP": "drops", "REJECT": "refuses", "REDIRECT": "redirects", "DNAT": "redirects"}
 
 
-def judge_task(pair: Pair) -> Judged:
+def check_task(pair: Pair) -> HopOutcome:
     """Judges whether anybody of the target runs."""
     service, index = pair.target.service, relations(pair.snapshot)
     if service is None:
         if pair.b is None:
-            return failed(TASK, pair.fault(Cause.NO_RUNNING_TASK, f"{pair.target.name} does not run.", *_start(pair)))
+            return failed(
+                TASK, pair.fault(FaultCause.NO_RUNNING_TASK, f"{pair.target.name} does not run.", *_start(pair))
+            )
         return passed(TASK, f"it runs on {pair.node(pair.b)}")
     tasks = [task for task in index.tasks_of(service.id) if task.desired_state == "running" or task.state == "running"]
-    waiting = [task for task in tasks if task.state == "starting" and _is_checked(pair, task)]
-    late = [task for task in waiting if pair.seen.view.age(task) > _STARTING]
+    waiting = [task for task in tasks if task.state == "starting" and _has_health_check(pair, task)]
+    late = [task for task in waiting if pair.evidence.view.age(task) > _STARTING]
     if waiting and (pair.b is None or late):
-        one = (late or waiting)[0]
-        name, node = index.task_name(one), pair.seen.view.name(one.node_id)
+        unhealthy = (late or waiting)[0]
+        name, node = index.task_name(unhealthy), pair.evidence.view.name(unhealthy.node_id)
         fault = pair.fault(
-            Cause.NOT_HEALTHY_YET,
+            FaultCause.NOT_HEALTHY_YET,
             f"{name} runs, but its health check has not passed: until then no name leads to it.",
-            command_line("docker inspect -f", "{{json .State.Health}}", one.container_id[:12]),
+            command_line("docker inspect -f", "{{json .State.Health}}", unhealthy.container_id[:12]),
             node,
             f"{name} is starting on {node}",
             node=node,
         )
         return failed(TASK, fault)
     if pair.b is not None:
-        wanted = [task for task in tasks if task.desired_state == "running"]
-        return passed(TASK, f"{len(pair.target.spots)} of {len(wanted)} run; {pair.b.name} on {pair.node(pair.b)}")
+        desired = [task for task in tasks if task.desired_state == "running"]
+        return passed(TASK, f"{len(pair.target.endpoints)} of {len(desired)} run; {pair.b.name} on {pair.node(pair.b)}")
     health = services_health(pair.snapshot, time.time()).get(service.id)
     stuck = [task for task in tasks if task.state in ("new", "pending")]
-    if stuck and (known := next(pair.known(Cause.SUBNET_OVERLAP, Cause.NO_ADDRESSES), None)):
+    if stuck and (known := next(pair.known_faults(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES), None)):
         return failed(TASK, known)
     down = {task.node_id for task in tasks if task.node_id and (stuck or task.desired_state == "running")} & {
         node.id for node in pair.snapshot.nodes.values() if node.state == "down"
     }
     if down:
-        name = pair.seen.view.name(next(iter(down)))
-        return failed(TASK, pair.fault(Cause.NODE_DOWN, f"{name} is down, and {service.name} with it.", node=name))
-    if begun := next((task for task in tasks if task.state in BEGUN), None):
-        if cut := cut_off(pair, begun.node_id):
+        name = pair.evidence.view.name(next(iter(down)))
+        return failed(TASK, pair.fault(FaultCause.NODE_DOWN, f"{name} is down, and {service.name} with it.", node=name))
+    if starting := next((task for task in tasks if task.state in STARTING_STATES), None):
+        if cut := unreachable_node_fault(pair, starting.node_id):
             return failed(TASK, cut)
-        name, node = index.task_name(begun), pair.seen.view.name(begun.node_id)
-        sentence = (
-            f"{name} has been {begun.state} on {node} for {pair.seen.view.age(begun):.0f} s, and does not run yet."
-        )
-        mend = "journalctl -u docker --since -5min"
+        name, node = index.task_name(starting), pair.evidence.view.name(starting.node_id)
+        message = f"{name} has been {starting.state} on {node} for {pair.evidence.view.age(starting):.0f} s, and does not run yet."
+        fix = "journalctl -u docker --since -5min"
         return failed(
-            TASK, pair.fault(Cause.NO_RUNNING_TASK, sentence, mend, node, ":doctor examines that node", node=node)
+            TASK, pair.fault(FaultCause.NO_RUNNING_TASK, message, fix, node, ":doctor examines that node", node=node)
         )
     fault = pair.fault(
-        Cause.NO_RUNNING_TASK,
+        FaultCause.NO_RUNNING_TASK,
         f"No task of {service.name} runs{f': {health.reason}' if health is not None and health.reason else ''}.",
         command_line("docker service scale", f"{service.name}=1")
         if not service.replicas
@@ -83,7 +83,7 @@ def judge_task(pair: Pair) -> Judged:
     return failed(TASK, fault)
 
 
-def _is_checked(pair: Pair, task: Task) -> bool:
+def _has_health_check(pair: Pair, task: Task) -> bool:
     """Tells whether a task has a health check: its service's, or its image's."""
     service, container = pair.target.service, pair.snapshot.containers.get(task.container_id)
     return (service is not None and service.healthcheck is not None) or (
@@ -95,7 +95,7 @@ def _start(pair: Pair) -> tuple[str, str]:
     """Returns the command that starts a container, and the node that it is on."""
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
     return (
-        (command_line("docker start", container.name), pair.seen.view.name(container.node_id))
+        (command_line("docker start", container.name), pair.evidence.view.name(container.node_id))
         if container is not None
         else ("", "")
     )
@@ -105,26 +105,26 @@ def _last_error(tasks: list[Task]) -> str:
     return next((task.error for task in tasks if task.error), "")
 
 
-def judge_port(pair: Pair) -> Judged:
+def check_port(pair: Pair) -> HopOutcome:
     """Judges the connection itself."""
-    call = pair.call
+    call = pair.connection
     if call is None or not pair.port:
         return unknown(PORT, "no port is known" if not pair.port else "could not be tried from its network")
-    where, protocol = f"{pair.address}:{pair.port}", pair.seen.protocol.upper()
+    where, protocol = f"{pair.address}:{pair.port}", pair.evidence.protocol.upper()
     if call.result == "open":
         return passed(PORT, f"{protocol} {where} answers", ms=call.ms)
     if call.result == "refused":
-        if (fault := _filtered(pair)) is not None:
+        if (fault := _container_firewall_fault(pair)) is not None:
             return failed(PORT, fault, f"{where} refuses")
         return unknown(PORT, f"{where} refuses, which the listener explains")
     if "reset" in call.result:
         assert pair.b is not None  # else there is no address to call
-        sentence = f"{pair.b.name} takes connections to port {pair.port}, and ends them at once."
+        message = f"{pair.b.name} takes connections to port {pair.port}, and ends them at once."
         fault = pair.fault(
-            Cause.NO_ANSWER, sentence, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b)
+            FaultCause.NO_ANSWER, message, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b)
         )
         return failed(PORT, fault, f"{where}: {call.result}")
-    ping = pair.seen.ping(pair.a, pair.address)
+    ping = pair.evidence.ping(pair.a, pair.address)
     if protocol == "UDP" and call.result == "silent":
         if ping is not None and ping.result == "ok" and pair.inside is not None and _listeners(pair.inside, pair):
             return passed(PORT, f"UDP {where} takes packets; it answers no empty one")
@@ -133,30 +133,32 @@ def judge_port(pair: Pair) -> Judged:
         return unknown(PORT, f"{where}: {call.result}; follows from the hops before")
     if _frozen(pair):
         return unknown(PORT, f"{where} is silent, which the listener explains")
-    return failed(PORT, _silent(pair), f"{where} is silent, though packets of other kinds arrive")
+    return failed(PORT, _timeout_fault(pair), f"{where} is silent, though packets of other kinds arrive")
 
 
-def _silent(pair: Pair) -> Fault:
+def _timeout_fault(pair: Pair) -> NetworkFault:
     """Returns why a port is silent on a container that answers a ping."""
     assert pair.b is not None
     errors = pair.inside.errors.get("InCsumErrors", 0) if pair.inside is not None else 0
-    heard = pair.seen.heard.get(pair.b.node_id)
-    tcp = _counts(heard, "tcp", pair)
+    sniffed = pair.evidence.sniffed.get(pair.b.node_id)
+    tcp = _counts(sniffed, "tcp", pair)
     node = pair.node(pair.b)
-    if (fault := _filtered(pair)) is not None:
+    if (fault := _container_firewall_fault(pair)) is not None:
         return fault
-    if pair.apart and (errors or (tcp.get("arrived") and not tcp.get("passed"))):
-        card = next((one for one in pair.seen.view.nodes[pair.a.node_id].interfaces if one.driver), None)
+    if pair.cross_node and (errors or (tcp.get("arrived") and not tcp.get("passed"))):
+        interface = next((one for one in pair.evidence.view.nodes[pair.a.node_id].interfaces if one.driver), None)
         return pair.fault(
-            Cause.CHECKSUM_OFFLOAD,
+            FaultCause.CHECKSUM_OFFLOAD,
             f"TCP packets from {pair.node(pair.a)} are dropped on {node} as damaged; others arrive.",
-            command_line("ethtool -K", card.name if card is not None else "eth0", "tx-checksum-ip-generic", "off"),
+            command_line(
+                "ethtool -K", interface.name if interface is not None else "eth0", "tx-checksum-ip-generic", "off"
+            ),
             pair.node(pair.a),
             f"{errors} packets with a wrong checksum in {pair.b.name}",
             "the card, or the virtual one of a hypervisor, computes checksums of VXLAN packets wrongly",
         )
     return pair.fault(
-        Cause.FIREWALL,
+        FaultCause.FIREWALL,
         f"Something drops what {pair.a.name} sends to port {pair.port} of {pair.b.name}; a ping passes.",
         "",
         "",
@@ -164,31 +166,33 @@ def _silent(pair: Pair) -> Fault:
     )
 
 
-def _counts(heard: answers.Heard | None, kind: str, pair: Pair) -> dict[str, int]:
+def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
     """Returns how many packets of a kind were sent, arrived and passed on the way to the target."""
     ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
-    return {way: count for way, _, _, inner, count in (heard.heard if heard is not None else ()) if inner == ends}
+    return {
+        stage: count for stage, _, _, inner, count in (sniffed.heard if sniffed is not None else ()) if inner == ends
+    }
 
 
-def _filtered(pair: Pair) -> Fault | None:
+def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
     """Returns the fault of a rule within one of both containers that drops the port or sends it elsewhere, if packets
     met it; docker's own are for published ports."""
-    for spot in (pair.b, pair.a):
-        found = pair.seen.rules.get(spot.id) if spot is not None and spot.id else None
-        if spot is None or found is None:
+    for endpoint in (pair.b, pair.a):
+        firewall = pair.evidence.rules.get(endpoint.id) if endpoint is not None and endpoint.id else None
+        if endpoint is None or firewall is None:
             continue
-        ingress = [a for id, a in spot.addresses.items() if (n := pair.snapshot.networks.get(id)) and n.ingress]
-        for table, packets, chain, rest in rules(found.rules):
-            own = any(f"-{way} {address}/32" in rest for way in "ds" for address in ingress)
-            does = next((does for target, does in _DOES.items() if f"-j {target}" in rest), "")
+        ingress = [a for id, a in endpoint.addresses.items() if (n := pair.snapshot.networks.get(id)) and n.ingress]
+        for table, packets, chain, rest in rules(firewall.rules):
+            own = any(f"-{flag} {address}/32" in rest for flag in "ds" for address in ingress)
+            does = next((does for target, does in _RULE_VERBS.items() if f"-j {target}" in rest), "")
             concerns = f"--dport {pair.port} " in rest or ("dport" not in rest and does != "redirects")
             if packets and does and concerns and not own:
-                node = pair.node(spot)
+                node = pair.node(endpoint)
                 return pair.fault(
-                    Cause.FIREWALL,
-                    f"A packet filter in {spot.name} {does} what "
-                    f"{'comes' if spot is pair.b else 'goes'} to port {pair.port}.",
-                    inside(spot, delete_rule(table, chain, rest)),
+                    FaultCause.FIREWALL,
+                    f"A packet filter in {endpoint.name} {does} what "
+                    f"{'comes' if endpoint is pair.b else 'goes'} to port {pair.port}.",
+                    in_namespace(endpoint, delete_rule(table, chain, rest)),
                     node,
                     f"{packets} packets met it while this was tried",
                     node=node,
@@ -198,17 +202,17 @@ def _filtered(pair: Pair) -> Fault | None:
 
 def _frozen(pair: Pair) -> bool:
     """Tells whether the listener accepts nobody: its queue stays full, or none of its processes may run."""
-    after = pair.seen.after.get(pair.b.id) if pair.b is not None else None
+    after = pair.evidence.after.get(pair.b.id) if pair.b is not None else None
     inside = after if after is not None and after.interfaces else pair.inside
     return inside is not None and (inside.stopped or any(one.waiting for one in _listeners(inside, pair)))
 
 
-def _listeners(inside: answers.Inside, pair: Pair) -> list[answers.Socket]:
-    ports = [one for one in inside.sockets if one.state == "listening" and one.protocol == pair.seen.protocol]
+def _listeners(inside: responses.ContainerNetState, pair: Pair) -> list[responses.Socket]:
+    ports = [one for one in inside.sockets if one.state == "listening" and one.protocol == pair.evidence.protocol]
     return [one for one in ports if one.port == pair.port]
 
 
-def judge_listener(pair: Pair) -> Judged:
+def check_listener(pair: Pair) -> HopOutcome:
     """Judges who listens in the target."""
     target = pair.inside
     if pair.b is None or target is None:
@@ -216,17 +220,17 @@ def judge_listener(pair: Pair) -> Judged:
     name, node = pair.b.name, pair.node(pair.b)
     if _frozen(pair):
         return failed(LISTENER, _frozen_fault(pair))
-    found = _listeners(target, pair)
-    usable = [one for one in found if not one.local.startswith("127.") and one.local != "::1"]
-    if usable and pair.call is not None and pair.call.result == "refused":
-        return failed(LISTENER, _refusing(pair, usable))
+    listeners = _listeners(target, pair)
+    usable = [one for one in listeners if not one.local.startswith("127.") and one.local != "::1"]
+    if usable and pair.connection is not None and pair.connection.result == "refused":
+        return failed(LISTENER, _refused_fault(pair, usable))
     if usable:
-        one = usable[0]
-        return passed(LISTENER, f"{one.process or 'a program'} listens on {_shown(one)} in {name}")
-    if found:
+        listener = usable[0]
+        return passed(LISTENER, f"{listener.process or 'a program'} listens on {_format_socket(listener)} in {name}")
+    if listeners:
         fault = pair.fault(
-            Cause.LISTENS_ON_LOOPBACK,
-            f"{found[0].process or 'The program'} in {name} listens on {_shown(found[0])} only.",
+            FaultCause.LISTENS_ON_LOOPBACK,
+            f"{listeners[0].process or 'The program'} in {name} listens on {_format_socket(listeners[0])} only.",
             "",
             node,
             "nobody outside of the container is heard there: it has to listen on 0.0.0.0",
@@ -234,70 +238,70 @@ def judge_listener(pair: Pair) -> Judged:
         )
         return failed(LISTENER, fault)
     others = sorted(
-        {(one.protocol != pair.seen.protocol, one.port) for one in target.sockets if one.state == "listening"}
+        {(one.protocol != pair.evidence.protocol, one.port) for one in target.sockets if one.state == "listening"}
     )
     if (True, pair.port) in others or (others and not others[0][0]):
         ports = [str(port) for other, port in others if not other]
         if (True, pair.port) in others:
-            ports = [f"{'UDP' if pair.seen.protocol == 'tcp' else 'TCP'} {pair.port}", *ports]
+            ports = [f"{'UDP' if pair.evidence.protocol == 'tcp' else 'TCP'} {pair.port}", *ports]
         fault = pair.fault(
-            Cause.WRONG_PORT,
-            f"Nobody listens on {pair.seen.protocol.upper()} port {pair.port} in {name}, but on {listing(ports)}.",
+            FaultCause.WRONG_PORT,
+            f"Nobody listens on {pair.evidence.protocol.upper()} port {pair.port} in {name}, but on {listing(ports)}.",
             _republish(pair, others[0][1]) if not others[0][0] else "",
             "",
             node=node,
         )
         return failed(LISTENER, fault)
-    young = f"; it started {target.seconds:.0f} s ago" if target.seconds < 60 else ""
+    age_note = f"; it started {target.seconds:.0f} s ago" if target.seconds < 60 else ""
     what = f"on port {pair.port} " if pair.port else ""
-    sentence = f"Nobody listens {what}in {name}{young}."
-    mend = command_line("docker logs", pair.b.id[:12])
-    return failed(LISTENER, pair.fault(Cause.NOT_LISTENING, sentence, mend, node, node=node))
+    message = f"Nobody listens {what}in {name}{age_note}."
+    fix = command_line("docker logs", pair.b.id[:12])
+    return failed(LISTENER, pair.fault(FaultCause.NOT_LISTENING, message, fix, node, node=node))
 
 
-def _frozen_fault(pair: Pair) -> Fault:
+def _frozen_fault(pair: Pair) -> NetworkFault:
     """Returns the fault of a listener that accepts nobody: its processes were stopped, or are busy."""
     assert pair.b is not None
     name, node, id = pair.b.name, pair.node(pair.b), pair.b.id[:12]
-    after = pair.seen.after.get(pair.b.id)
+    after = pair.evidence.after.get(pair.b.id)
     if (after is not None and after.stopped) or (pair.inside is not None and pair.inside.stopped):
-        sentence = f"{name} is frozen: it takes connections, and never answers them."
-        mend = command_line("docker unpause", id) + command_line(" || docker kill -s CONT", id)
-        return pair.fault(Cause.PROCESS_FROZEN, sentence, mend, node, node=node)
-    what = "reads no packets" if pair.seen.protocol == "udp" else "accepts no connections"
-    sentence = f"The program in {name} {what}: those that came wait in its queue."
-    return pair.fault(Cause.PROCESS_FROZEN, sentence, command_line("docker logs --tail 50", id), node, node=node)
+        message = f"{name} is frozen: it takes connections, and never answers them."
+        fix = command_line("docker unpause", id) + command_line(" || docker kill -s CONT", id)
+        return pair.fault(FaultCause.PROCESS_FROZEN, message, fix, node, node=node)
+    what = "reads no packets" if pair.evidence.protocol == "udp" else "accepts no connections"
+    message = f"The program in {name} {what}: those that came wait in its queue."
+    return pair.fault(FaultCause.PROCESS_FROZEN, message, command_line("docker logs --tail 50", id), node, node=node)
 
 
-def _refusing(pair: Pair, listeners: list[answers.Socket]) -> Fault:
+def _refused_fault(pair: Pair, listeners: list[responses.Socket]) -> NetworkFault:
     """Returns why a connection is refused although somebody listens on the port."""
     assert pair.b is not None
     name, node, program = pair.b.name, pair.node(pair.b), listeners[0].process or "The program"
-    own = pair.seen.connected.get((pair.b.name, LOOPBACK, pair.port))
+    own = pair.evidence.connected.get((pair.b.name, LOOPBACK, pair.port))
     if all(":" in one.local for one in listeners) and own is not None and own.result == "refused":
-        sentence = f"{program} in {name} listens on IPv6 alone, and is called by IPv4."
-        return pair.fault(Cause.ADDRESS_FAMILY, sentence, "", node, "it has to listen on 0.0.0.0 too", node=node)
+        message = f"{program} in {name} listens on IPv6 alone, and is called by IPv4."
+        return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it has to listen on 0.0.0.0 too", node=node)
     if all(one.local not in ("0.0.0.0", "::", pair.address) for one in listeners):
-        sentence = (
-            f"{program} in {name} listens on {listing([_shown(one) for one in listeners])} only, not on {pair.address}."
-        )
+        message = f"{program} in {name} listens on {listing([_format_socket(one) for one in listeners])} only, not on {pair.address}."
         hint = "it has to listen on 0.0.0.0 to be heard on all of its networks"
-        return pair.fault(Cause.LISTENS_ON_LOOPBACK, sentence, "", node, hint, node=node)
-    sentence = (
+        return pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", node, hint, node=node)
+    message = (
         f"{pair.address}:{pair.port} refuses, though {program} listens there: it has just begun, or a rule refuses."
     )
-    return pair.fault(Cause.NO_ANSWER, sentence, "", node, node=node)
+    return pair.fault(FaultCause.NO_ANSWER, message, "", node, node=node)
 
 
 def _republish(pair: Pair, port: int) -> str:
     """Returns the command that sends a published port to the right one."""
     service = pair.target.service
-    found = next((one for one in service.ports if one.target == pair.port), None) if service is not None else None
-    if service is None or found is None or not found.published:
+    published_port = (
+        next((one for one in service.ports if one.target == pair.port), None) if service is not None else None
+    )
+    if service is None or published_port is None or not published_port.published:
         return ""
-    new = f"published={found.published},target={port}"
-    return command_line("docker service update --publish-rm", found.target, "--publish-add", new, service.name)
+    new = f"published={published_port.published},target={port}"
+    return command_line("docker service update --publish-rm", published_port.target, "--publish-add", new, service.name)
 
 
-def _shown(one: answers.Socket) -> str:
-    return f"[{one.local}]:{one.port}" if ":" in one.local else f"{one.local}:{one.port}"
+def _format_socket(listener: responses.Socket) -> str:
+    return f"[{listener.local}]:{listener.port}" if ":" in listener.local else f"{listener.local}:{listener.port}"

@@ -50,7 +50,7 @@ class Flow(Value, frozen=True, kw_only=True):
     """Name of the network; empty where it is not known."""
 
 
-class Listener(Value, frozen=True, kw_only=True):
+class ListeningPort(Value, frozen=True, kw_only=True):
     """A port that a container listens on."""
 
     container: Key
@@ -71,7 +71,7 @@ class Listener(Value, frozen=True, kw_only=True):
         return "all its addresses" if everywhere else f"{', '.join(self.addresses)} only"
 
 
-WAITS = "it has not answered yet"
+NO_RESPONSE_YET = "it has not answered yet"
 
 
 class Traffic(Value, frozen=True, kw_only=True):
@@ -82,8 +82,8 @@ class Traffic(Value, frozen=True, kw_only=True):
     is read."""
     flows: tuple[Flow, ...] = ()
     """The most connections first."""
-    listeners: tuple[Listener, ...] = ()
-    untold: int = 0
+    listeners: tuple[ListeningPort, ...] = ()
+    unattributed: int = 0
     """Connections that are in no flow: it cannot be told whose they were."""
     missing: tuple[tuple[str, str], ...] = ()
     """(node ID, reason as a part of a sentence) of nodes whose connections are not read; ``WAITS`` while they are

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from queue import SimpleQueue
 
 #: Addresses that are asked for at most: a public service has more callers than anybody reads.
-MOST = 1000
+MAX_LOOKUPS = 1000
 
 
 def resolve(address: str) -> str:
@@ -22,21 +22,21 @@ def resolve(address: str) -> str:
 class OutsideNames:
     """Asks for each address once, on a thread of its own. ``told`` is called there after each answer."""
 
-    def __init__(self, ask: Callable[[str], str], told: Callable[[], None]) -> None:
-        self._ask, self._told = ask, told
+    def __init__(self, lookup: Callable[[str], str], on_resolved: Callable[[], None]) -> None:
+        self._lookup, self._on_resolved = lookup, on_resolved
         self._names: dict[str, str] = {}
         self._waiting: SimpleQueue[str] = SimpleQueue()
-        self.answers = 0
+        self.resolved_count = 0
         """Addresses that were answered for."""
 
     @property
     def complete(self) -> bool:
         """Whether none is being asked for."""
-        return self.answers == len(self._names)
+        return self.resolved_count == len(self._names)
 
     def of(self, address: str) -> str:
         """Returns the name of an address; itself, while or where it has none."""
-        if address not in self._names and len(self._names) < MOST:
+        if address not in self._names and len(self._names) < MAX_LOOKUPS:
             if not self._names:
                 threading.Thread(target=self._work, name="names of addresses", daemon=True).start()
             self._names[address] = address
@@ -46,6 +46,6 @@ class OutsideNames:
     def _work(self) -> None:
         while True:
             address = self._waiting.get()
-            self._names[address] = self._ask(address)
-            self.answers += 1
-            self._told()
+            self._names[address] = self._lookup(address)
+            self.resolved_count += 1
+            self._on_resolved()

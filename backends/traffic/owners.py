@@ -18,7 +18,7 @@ from backends.watcher.reports import ID_LENGTH
 #: Network of each node by which tasks reach the world, and by which their ports in host mode are reached.
 GATEWAY = "docker_gwbridge"
 #: Drivers whose addresses are of the wire between the nodes: strangers may have others of the same subnet.
-ON_THE_WIRE = frozenset({"macvlan", "ipvlan"})
+UNDERLAY_DRIVERS = frozenset({"macvlan", "ipvlan"})
 #: Subnets with their networks by node ID; those of the whole swarm have the empty one.
 _Subnets = Mapping[str, Sequence[tuple[IPv4Network | IPv6Network, Network]]]
 
@@ -47,12 +47,12 @@ class Owner(NamedTuple):
     """Network that the address is of."""
 
     @property
-    def hides(self) -> bool:
+    def is_opaque(self) -> bool:
         """Whether others may be behind it: it is a load balancer's, or of somebody who is not known any more."""
         return self.network is not None and self.member is None and self.service is None
 
 
-class Target(NamedTuple):
+class FlowTarget(NamedTuple):
     """What a connection leads to."""
 
     party: Party
@@ -63,7 +63,7 @@ class Target(NamedTuple):
     via: Via
     network: str
     """Name of the network; empty where it is not known."""
-    silent: bool = False
+    no_listener: bool = False
     """Whether nobody is known to listen there: the port may be the caller's own."""
 
 
@@ -138,18 +138,18 @@ class Owners:
         network = self._network(node_id, address)
         if network is None:
             return Owner()
-        is_own = not network.is_swarm and network.driver not in ON_THE_WIRE
+        is_own = not network.is_swarm and network.driver not in UNDERLAY_DRIVERS
         if network.is_swarm:
             for service in _SERVICES.of(self._snapshot.services, address):
                 return Owner(None, service, network)
-        held: list[Container | Task] = [
+        holders: list[Container | Task] = [
             c for c in _CONTAINERS.of(self._snapshot.containers, address) if c.node_id == node_id or not is_own
         ]
-        held += _TASKS.of(self._snapshot.tasks, address) if network.is_swarm else ()
-        for one in sorted(held, key=_has_ended):
-            if member := self._member_of(one):
+        holders += _TASKS.of(self._snapshot.tasks, address) if network.is_swarm else ()
+        for holder in sorted(holders, key=_has_ended):
+            if member := self._member_of(holder):
                 return Owner(member, None, network)
-        if network.driver in ON_THE_WIRE:
+        if network.driver in UNDERLAY_DRIVERS:
             return Owner()
         return Owner(None if network.is_swarm else self.member(node_id, ""), None, network)
 
@@ -159,9 +159,9 @@ class Owners:
         own = self._subnets.get(node_id) or self._subnets.get(self._snapshot.node_id, ())
         return next((network for subnet, network in (*own, *self._subnets.get("", ())) if number in subnet), None)
 
-    def _member_of(self, one: Container | Task) -> Member | None:
-        id = one.container_id if isinstance(one, Task) else one.id
-        return self.member(one.node_id, id[:ID_LENGTH]) if id else None
+    def _member_of(self, holder: Container | Task) -> Member | None:
+        id = holder.container_id if isinstance(holder, Task) else holder.id
+        return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> Party:
         """Returns who answers for a service, on a node where one is given: its task, if it has only one there."""
@@ -169,19 +169,25 @@ class Owners:
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
         return member.party if member else self.service(service_id)
 
-    def published(self, node_id: str, port: int, protocol: str) -> Target | None:
+    def published(self, node_id: str, port: int, protocol: str) -> FlowTarget | None:
         """Returns what answers a published port on a node."""
-        for one in self._ports.get((port, protocol), ()):
-            if one.mode == "ingress":
-                return Target(self.called(one.service_id), one.service_id, one.target, Via.MESH, self._ingress)
-            if node_id in one.node_ids:
-                container = self._snapshot.containers.get(one.container_id)
-                boxes = (container,) if container else self._relations.containers_of(one.service_id)
-                names = [a.network for box in boxes for a in box.networks if not self._is_swarm(a.network_id)]
+        for publication in self._ports.get((port, protocol), ()):
+            if publication.mode == "ingress":
+                return FlowTarget(
+                    self.called(publication.service_id),
+                    publication.service_id,
+                    publication.target,
+                    Via.MESH,
+                    self._ingress,
+                )
+            if node_id in publication.node_ids:
+                container = self._snapshot.containers.get(publication.container_id)
+                containers = (container,) if container else self._relations.containers_of(publication.service_id)
+                names = [a.network for c in containers for a in c.networks if not self._is_swarm(a.network_id)]
                 member = self._member_of(container) if container else None
-                party = member.party if member else self.called(one.service_id, node_id)
-                group = one.service_id or one.container_id[:ID_LENGTH]
-                return Target(party, group, one.target, Via.HOST, names[0] if names else GATEWAY)
+                party = member.party if member else self.called(publication.service_id, node_id)
+                group = publication.service_id or publication.container_id[:ID_LENGTH]
+                return FlowTarget(party, group, publication.target, Via.HOST, names[0] if names else GATEWAY)
         return None
 
     def _is_swarm(self, network_id: str) -> bool:
@@ -192,26 +198,28 @@ class Owners:
         """Returns all who can be behind the address of a load balancer: containers of its network and node."""
         if balancer.network is None:
             return set()
-        held: list[Container | Task] = [*self._relations.containers_in(balancer.network)]
-        held += self._relations.tasks_in(balancer.network.id)
+        candidates: list[Container | Task] = [*self._relations.containers_in(balancer.network)]
+        candidates += self._relations.tasks_in(balancer.network.id)
         # Where the balancers were not asked for, it may be that of any node.
         nodes = {end.node_id for end in balancer.network.endpoints if end.ipv4.partition("/")[0] == address}
-        return {member for one in held if (not nodes or one.node_id in nodes) and (member := self._member_of(one))}
+        return {
+            member for one in candidates if (not nodes or one.node_id in nodes) and (member := self._member_of(one))
+        }
 
 
 def _subnets(networks: Iterable[Network]) -> _Subnets:
-    found: dict[str, list[tuple[IPv4Network | IPv6Network, Network]]] = defaultdict(list)
+    by_node: dict[str, list[tuple[IPv4Network | IPv6Network, Network]]] = defaultdict(list)
     for network in networks:
         for text in network.subnets:
             try:
-                found[network.node_id].append((ip_network(text, strict=False), network))
+                by_node[network.node_id].append((ip_network(text, strict=False), network))
             except ValueError:
                 continue
-    return found
+    return by_node
 
 
-def _has_ended(one: Container | Task) -> bool:
-    return one.is_over if isinstance(one, Task) else one.state not in RUNNING
+def _has_ended(holder: Container | Task) -> bool:
+    return holder.is_over if isinstance(holder, Task) else holder.state not in RUNNING
 
 
 def _names_of_container(container: Container) -> Iterable[str]:

@@ -15,13 +15,13 @@ from typing import NamedTuple
 
 from backends.model import Kind
 from backends.traffic.flow import Flow, Party, Via, is_loopback
-from backends.traffic.owners import GATEWAY, ON_THE_WIRE, Member, Owners, Target
+from backends.traffic.owners import GATEWAY, UNDERLAY_DRIVERS, FlowTarget, Member, Owners
 
 #: Callers whose addresses the routing mesh hides.
 OUTSIDE = Party(name="outside")
 
 
-class End(NamedTuple):
+class SocketPair(NamedTuple):
     """A connection as the sockets of one container show it."""
 
     protocol: str
@@ -31,7 +31,7 @@ class End(NamedTuple):
     remote_port: int
 
 
-class Life(NamedTuple):
+class Lifetime(NamedTuple):
     """When a connection was first seen and closed, in seconds since the epoch."""
 
     since: float = 0.0
@@ -41,7 +41,7 @@ class Life(NamedTuple):
     unread: bool = False
     """Whether it was only closed with its node: nobody reads that any more."""
 
-    def with_other(self, other: Life) -> Life:
+    def with_other(self, other: Lifetime) -> Lifetime:
         """The life of a connection with these two ends, of which the one that is read knows better."""
         if self.unread != other.unread:
             return other if self.unread else self
@@ -56,7 +56,7 @@ class ContainerSockets:
     """Addresses by (protocol, port)."""
     served: set[tuple[str, int]] = field(default_factory=set)
     """All that it ever listened on."""
-    ends: dict[End, Life] = field(default_factory=dict)
+    ends: dict[SocketPair, Lifetime] = field(default_factory=dict)
     opened: int = 0
     """TCP connections that it ever opened, by the kernel's count."""
     accepted: int = 0
@@ -70,7 +70,7 @@ class ContainerSockets:
         self.listens = {}
         for end, life in self.ends.items():
             if not life.closed:
-                self.ends[end] = Life(life.since, now, unread)
+                self.ends[end] = Lifetime(life.since, now, unread)
 
 
 #: Tables by (node ID, ID of the container as in reports); the node's own has an empty one.
@@ -83,7 +83,7 @@ class Pairing:
 
     flows: tuple[Flow, ...] = ()
     """The most connections first."""
-    untold: int = 0
+    unattributed: int = 0
     """Connections of which one side cannot be told."""
     opened: int = 0
     """TCP connections that containers opened, of those that began after the given time."""
@@ -91,7 +91,7 @@ class Pairing:
     """TCP connections that containers accepted, likewise."""
 
 
-class _Named(NamedTuple):
+class _FlowKey(NamedTuple):
     """What the connections of a flow have in common."""
 
     caller: Party
@@ -107,9 +107,9 @@ class _Arrival(NamedTuple):
     """A connection as the called end shows it."""
 
     member: Member
-    end: End
-    life: Life
-    target: Target | None
+    end: SocketPair
+    life: Lifetime
+    target: FlowTarget | None
     """What a node hands it on to."""
 
 
@@ -125,28 +125,28 @@ class _Pairing:
         """Called ends by protocol, source port, port inside, and group of the called."""
         self._callers: dict[tuple[str, int, Via], set[Member]] = defaultdict(set)
         """Those that were seen to call, by group and port of the called."""
-        self._counts: dict[_Named, list[int]] = defaultdict(lambda: [0, 0])
-        self._targets: dict[tuple[object, ...], Target | None] = {}
+        self._counts: dict[_FlowKey, list[int]] = defaultdict(lambda: [0, 0])
+        self._targets: dict[tuple[object, ...], FlowTarget | None] = {}
         self._result = Pairing()
 
     def run(self) -> Pairing:
-        left: list[tuple[Member, End, Life, Target]] = []
+        outgoing: list[tuple[Member, SocketPair, Lifetime, FlowTarget]] = []
         for (node_id, id), table in self._tables.items():
             member = self._owners.member(node_id, id)
             if member is None:
                 continue
             for end, life in table.ends.items():
                 if id and is_loopback(end.remote):
-                    self._talks_to_itself(table, end, life)
+                    self._count_loopback(table, end, life)
                 elif (end.protocol, end.local_port) in table.served:
-                    self._arrive(member, end, life)
+                    self._add_incoming(member, end, life)
                 elif target := self._target(member, end):
-                    if target.silent and end.local_port < end.remote_port:
-                        self._arrive(member, end, life)
+                    if target.no_listener and end.local_port < end.remote_port:
+                        self._add_incoming(member, end, life)
                     else:
-                        left.append((member, end, life, target))
-        for one in left:
-            self._leave(*one)
+                        outgoing.append((member, end, life, target))
+        for one in outgoing:
+            self._add_outgoing(*one)
         self._name_arrivals()
         self._result.flows = tuple(
             sorted(
@@ -156,20 +156,20 @@ class _Pairing:
         )
         return self._result
 
-    def _count(self, named: _Named, life: Life) -> None:
-        if life.since >= self._after and named.protocol == "tcp":
-            self._result.opened += _is_container(named.caller)
-            self._result.accepted += _is_container(named.called)
-        if named.caller.name and named.called.name:
-            counts = self._counts[named]
+    def _count(self, key: _FlowKey, life: Lifetime) -> None:
+        if life.since >= self._after and key.protocol == "tcp":
+            self._result.opened += _is_container(key.caller)
+            self._result.accepted += _is_container(key.called)
+        if key.caller.name and key.called.name:
+            counts = self._counts[key]
             counts[0] += not life.closed
             counts[1] += 1
         else:
-            self._result.untold += 1
+            self._result.unattributed += 1
 
-    def _talks_to_itself(self, table: ContainerSockets, end: End, life: Life) -> None:
+    def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
         """Counts a connection over a container's own loopback, which is no flow; the table may have both ends."""
-        other = End(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
+        other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
             self._result.opened += 1
             self._result.accepted += 1
@@ -182,7 +182,7 @@ class _Pairing:
 
     # -- callers ----------------------------------------------------------------------------------------
 
-    def _target(self, member: Member, end: End) -> Target | None:
+    def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
         """Returns what a caller's connection leads to, without a name where it cannot be told; ``None`` where it is the
         node's own."""
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
@@ -190,28 +190,32 @@ class _Pairing:
             self._targets[key] = self._find_target(member, end)
         return self._targets[key]
 
-    def _find_target(self, member: Member, end: End) -> Target | None:
+    def _find_target(self, member: Member, end: SocketPair) -> FlowTarget | None:
         owners, port = self._owners, end.remote_port
         owner = owners.owner(member.node_id, end.remote)
         called, network = owner.member, owner.network
         if owner.service and network:
-            return Target(owners.called(owner.service.id), owner.service.id, port, Via.VIP, network.name)
+            return FlowTarget(owners.called(owner.service.id), owner.service.id, port, Via.VIP, network.name)
         if called and called.id and network:
             table = self._tables.get((called.node_id, called.id))
-            silent = table is not None and (end.protocol, port) not in table.served
+            no_listener = table is not None and (end.protocol, port) not in table.served
             via = Via.TASK if network.is_swarm else Via.BRIDGE
-            return None if called is member else Target(called.party, called.group, port, via, network.name, silent)
+            return (
+                None
+                if called is member
+                else FlowTarget(called.party, called.group, port, via, network.name, no_listener)
+            )
         if called and (published := owners.published(called.node_id, port, end.protocol)):
             return published
         if not member.id:
             return None
-        if owner.hides and network:
-            return Target(Party(), "", port, Via.TASK, network.name)
+        if owner.is_opaque and network:
+            return FlowTarget(Party(), "", port, Via.TASK, network.name)
         if called:
-            return Target(called.party, called.group, port, Via.HOST, "")
-        return Target(self._owners.outside(end.remote), "", port, Via.BRIDGE, self._network(member, end.local))
+            return FlowTarget(called.party, called.group, port, Via.HOST, "")
+        return FlowTarget(self._owners.outside(end.remote), "", port, Via.BRIDGE, self._network(member, end.local))
 
-    def _leave(self, member: Member, end: End, life: Life, target: Target) -> None:
+    def _add_outgoing(self, member: Member, end: SocketPair, life: Lifetime, target: FlowTarget) -> None:
         arrival = self._other_end(end, target)
         if not member.id and target.via is Via.BRIDGE and self._is_forwarded(member, target.group, target.port):
             return
@@ -220,14 +224,14 @@ class _Pairing:
             life = life.with_other(arrival.life)
             called = called if arrival.target else arrival.member.party
         self._callers[target.group, target.port, target.via].add(member)
-        self._count(_Named(member.party, called, target.port, end.protocol, target.via, target.network), life)
+        self._count(_FlowKey(member.party, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
         """Tells whether connections of a node to a container are docker-proxy's, which hands on what comes to the
         node's port: they are counted there."""
         return (node.node_id, group, port) in self._owners.forwarded
 
-    def _other_end(self, end: End, target: Target) -> _Arrival | None:
+    def _other_end(self, end: SocketPair, target: FlowTarget) -> _Arrival | None:
         """Takes the called end of a connection from those that arrived."""
         arrivals = self._arrived.get((end.protocol, end.local_port, target.port, target.group), [])
         for number, arrival in enumerate(arrivals):
@@ -235,17 +239,17 @@ class _Pairing:
                 # On some ways somebody else stands in the caller's place.
                 owner = self._owners.owner(arrival.member.node_id, arrival.end.remote)
                 if target.via is Via.HOST:
-                    stands = owner.member is not None and not owner.member.id
+                    is_proxy = owner.member is not None and not owner.member.id
                 else:
-                    stands = owner.hides and owner.network is not None and owner.network.name == target.network
-                if not stands:
+                    is_proxy = owner.is_opaque and owner.network is not None and owner.network.name == target.network
+                if not is_proxy:
                     continue
             return arrivals.pop(number)
         return None
 
     # -- called ones whose callers have closed ----------------------------------------------------------
 
-    def _arrive(self, member: Member, end: End, life: Life) -> None:
+    def _add_incoming(self, member: Member, end: SocketPair, life: Lifetime) -> None:
         target = None if member.id else self._owners.published(member.node_id, end.local_port, end.protocol)
         group, port = (target.group, target.port) if target else (member.group, end.local_port)
         self._arrived[end.protocol, end.remote_port, port, group].append(_Arrival(member, end, life, target))
@@ -253,18 +257,20 @@ class _Pairing:
     def _name_arrivals(self) -> None:
         """Names connections of which only the called end was seen."""
         alike: dict[tuple[object, ...], list[_Arrival]] = defaultdict(list)
-        for one in chain.from_iterable(self._arrived.values()):
-            alike[one.member, one.end.protocol, one.end.local, one.end.local_port, one.end.remote].append(one)
-        found = [(named, ones) for ones in alike.values() if (named := self._find_caller(ones[0]))]
+        for arrival in chain.from_iterable(self._arrived.values()):
+            alike[
+                arrival.member, arrival.end.protocol, arrival.end.local, arrival.end.local_port, arrival.end.remote
+            ].append(arrival)
+        groups = [(named, ones) for ones in alike.values() if (named := self._find_caller(ones[0]))]
         # Where a container called, an open connection would have been seen at its own end.
-        strangers = {named for named, ones in found if named.caller.name and any(not one.life.closed for one in ones)}
-        for named, ones in found:
-            if named not in strangers and (caller := self._behind(ones[0], named)):
+        external = {named for named, ones in groups if named.caller.name and any(not one.life.closed for one in ones)}
+        for named, arrivals in groups:
+            if named not in external and (caller := self._real_client(arrivals[0], named)):
                 named = named._replace(caller=caller)
-            for one in ones:
-                self._count(named, one.life)
+            for arrival in arrivals:
+                self._count(named, arrival.life)
 
-    def _find_caller(self, arrival: _Arrival) -> _Named | None:
+    def _find_caller(self, arrival: _Arrival) -> _FlowKey | None:
         """Names a connection by its called end; ``None`` where it is the node's own."""
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)
@@ -272,43 +278,45 @@ class _Pairing:
         caller = owner.member
         party = caller.party if caller else self._owners.outside(end.remote)
         if target:
-            return _Named(party, target.party, target.port, end.protocol, target.via, target.network)
+            return _FlowKey(party, target.party, target.port, end.protocol, target.via, target.network)
         if caller is member or not (member.id or (caller and caller.id)):
             return None
         via = Via.HOST
-        if owner.hides and network:
+        if owner.is_opaque and network:
             via, party = (Via.MESH, OUTSIDE) if network.ingress else (Via.VIP, Party())
         elif caller and caller.id and member.id:
             via = Via.TASK if network and network.is_swarm else Via.BRIDGE
-            ways = [way for way in (Via.VIP, Via.TASK) if caller in self._callers[member.group, end.local_port, way]]
-            if ways == [Via.VIP]:
+            routes = [
+                route for route in (Via.VIP, Via.TASK) if caller in self._callers[member.group, end.local_port, route]
+            ]
+            if routes == [Via.VIP]:
                 via = Via.VIP  # engines before 18.09 have no balancer of their own: it calls from its own address
         elif caller and caller.node_id == member.node_id:
             if self._is_forwarded(caller, member.group, end.local_port):
                 return None
             via = Via.BRIDGE
-        elif network and network.driver in ON_THE_WIRE:
+        elif network and network.driver in UNDERLAY_DRIVERS:
             via = Via.TASK
         name = self._network(member, end.local) if member.id else ""
-        return _Named(party, member.party, end.local_port, end.protocol, via, name)
+        return _FlowKey(party, member.party, end.local_port, end.protocol, via, name)
 
-    def _behind(self, arrival: _Arrival, named: _Named) -> Party | None:
+    def _real_client(self, arrival: _Arrival, key: _FlowKey) -> Party | None:
         """Returns the container that called through a load balancer, the mesh or a node, if only one can be meant."""
         remote = arrival.end.remote
-        if named.caller.address or _is_container(named.caller) or is_loopback(remote):
+        if key.caller.address or _is_container(key.caller) or is_loopback(remote):
             return None
         owner = self._owners.owner(arrival.member.node_id, remote)
         group = arrival.target.group if arrival.target else arrival.member.group
-        found = {member for member in self._callers[group, named.port, named.via] if member.id}
+        clients = {member for member in self._callers[group, key.port, key.via] if member.id}
         if owner.member:
-            found = {member for member in found if member.node_id == owner.member.node_id}
-        elif named.via is Via.VIP:
-            able = self._owners.callers(owner, remote)
-            found = found & able or {member for member in able if self._may_have_called(member)}
-        if len({member.group for member in found}) != 1:
+            clients = {member for member in clients if member.node_id == owner.member.node_id}
+        elif key.via is Via.VIP:
+            possible = self._owners.callers(owner, remote)
+            clients = clients & possible or {member for member in possible if self._may_have_called(member)}
+        if len({member.group for member in clients}) != 1:
             return None
-        parties = {member.party for member in found}
-        return parties.pop() if len(parties) == 1 else self._owners.service(found.pop().group)
+        parties = {member.party for member in clients}
+        return parties.pop() if len(parties) == 1 else self._owners.service(clients.pop().group)
 
     def _may_have_called(self, member: Member) -> bool:
         """Tells whether a container opened connections that its own sockets do not show."""

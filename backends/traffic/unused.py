@@ -9,18 +9,18 @@ from backends.state.relations import relations
 from backends.traffic.flow import Traffic, Via
 
 
-class Unmet(Value, frozen=True, kw_only=True):
+class UnusedDependency(Value, frozen=True, kw_only=True):
     """Service that names another one, and was never seen talking to it."""
 
     caller: Service
     called: Service
     variable: str
     """Where it names it: a variable, a label or its command."""
-    apart: bool
+    no_shared_network: bool
     """Whether they share no network, so that they cannot talk."""
 
 
-class QuietPort(Value, frozen=True, kw_only=True):
+class UnusedPort(Value, frozen=True, kw_only=True):
     """Port that nobody called."""
 
     owner: Key
@@ -36,9 +36,9 @@ class QuietPort(Value, frozen=True, kw_only=True):
 class Unused(Value, frozen=True, kw_only=True):
     """All of them, of what was read since ``Traffic.since``."""
 
-    unmet: tuple[Unmet, ...] = ()
+    dependencies: tuple[UnusedDependency, ...] = ()
     """Those that cannot talk come first."""
-    ports: tuple[QuietPort, ...] = ()
+    ports: tuple[UnusedPort, ...] = ()
     """Those that nobody can call come first, then published ones."""
     networks: tuple[Network, ...] = ()
 
@@ -51,7 +51,9 @@ def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
     return _UNUSED.get(
         inputs,
         lambda: Unused(
-            unmet=_unmet(traffic, snapshot), ports=_quiet(traffic, snapshot), networks=_unused(traffic, snapshot)
+            dependencies=_unused_dependencies(traffic, snapshot),
+            ports=_unused_ports(traffic, snapshot),
+            networks=_unused_networks(traffic, snapshot),
         ),
     )
 
@@ -61,31 +63,33 @@ def is_up(service: Service) -> bool:
     return bool(service.running) or not service.has_counts
 
 
-def _unmet(traffic: Traffic, snapshot: Snapshot) -> tuple[Unmet, ...]:
-    met = {(flow.caller.key, flow.called.key) for flow in traffic.flows}
-    known, unread = relations(snapshot), _unread(traffic, snapshot)
-    found = []
-    for caller, called, variable in _NAMED.get((snapshot.services,), lambda: _named(snapshot)):
+def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDependency, ...]:
+    connected = {(flow.caller.key, flow.called.key) for flow in traffic.flows}
+    index, unread = relations(snapshot), _unread(traffic, snapshot)
+    dependencies = []
+    for caller, called, variable in _REFERENCES.get((snapshot.services,), lambda: _references(snapshot)):
         if {caller.id, called.id} <= unread:
             continue  # one end would tell of both
-        if (caller.key, called.key) not in met and is_up(caller) and is_up(called):
-            shared = {n.id for n in known.networks_of(caller) if not n.ingress}
-            apart = shared.isdisjoint(n.id for n in known.networks_of(called))
-            found.append(Unmet(caller=caller, called=called, variable=variable, apart=apart))
-    return tuple(sorted(found, key=lambda one: (not one.apart, one.caller.name, one.called.name)))
+        if (caller.key, called.key) not in connected and is_up(caller) and is_up(called):
+            shared = {n.id for n in index.networks_of(caller) if not n.ingress}
+            apart = shared.isdisjoint(n.id for n in index.networks_of(called))
+            dependencies.append(
+                UnusedDependency(caller=caller, called=called, variable=variable, no_shared_network=apart)
+            )
+    return tuple(sorted(dependencies, key=lambda one: (not one.no_shared_network, one.caller.name, one.called.name)))
 
 
-def _named(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
+def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
     """Services with others that they name, and where."""
     services = snapshot.services.values()
     return [(one, other.service, other.host.variable) for one in services for other in mentioned(one, snapshot)]
 
 
-def _quiet(traffic: Traffic, snapshot: Snapshot) -> tuple[QuietPort, ...]:
+def _unused_ports(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedPort, ...]:
     called = {(flow.called.key, flow.port, flow.protocol) for flow in traffic.flows}
-    ways = (Via.MESH, Via.HOST)
-    outside = {(flow.called.key, flow.port, flow.protocol) for flow in traffic.flows if flow.via in ways}
-    found: dict[tuple[Key, int, str], QuietPort] = {}
+    external_routes = (Via.MESH, Via.HOST)
+    outside = {(flow.called.key, flow.port, flow.protocol) for flow in traffic.flows if flow.via in external_routes}
+    unused_ports: dict[tuple[Key, int, str], UnusedPort] = {}
     for listener in traffic.listeners:
         container = snapshot.containers.get(listener.container.id)
         if container is None:
@@ -97,7 +101,7 @@ def _quiet(traffic: Traffic, snapshot: Snapshot) -> tuple[QuietPort, ...]:
             ports = (one for one in owner.ports if (one.target, one.protocol) == port[1:])
             published = next((one.published for one in ports), 0)
         if port not in (outside if published else called):
-            found[port] = QuietPort(
+            unused_ports[port] = UnusedPort(
                 owner=owner.key,
                 name=owner.name,
                 port=published or listener.port,
@@ -105,14 +109,16 @@ def _quiet(traffic: Traffic, snapshot: Snapshot) -> tuple[QuietPort, ...]:
                 loopback=listener.loopback,
                 published=bool(published),
             )
-    return tuple(sorted(found.values(), key=lambda one: (not one.loopback, not one.published, one.name, one.port)))
+    return tuple(
+        sorted(unused_ports.values(), key=lambda one: (not one.loopback, not one.published, one.name, one.port))
+    )
 
 
 def _owner(container: Container, snapshot: Snapshot) -> Service | Container:
     return snapshot.services.get(container.service_id) or container
 
 
-def _unused(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...]:
+def _unused_networks(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...]:
     # The others are of one node, where a network may have the same name.
     used = {flow.network for flow in traffic.flows if flow.via in (Via.TASK, Via.VIP, Via.MESH)}
     unread = (snapshot.services[id] for id in _unread(traffic, snapshot) & snapshot.services.keys())
@@ -128,4 +134,4 @@ def _unread(traffic: Traffic, snapshot: Snapshot) -> set[str]:
 
 
 _UNUSED: Memo[Unused] = Memo()
-_NAMED: Memo[list[tuple[Service, Service, str]]] = Memo()
+_REFERENCES: Memo[list[tuple[Service, Service, str]]] = Memo()

@@ -19,7 +19,7 @@ MAX_SOCKET_PATH = 107
 
 _PREFIX = "dnet-"
 #: Age in seconds below which a folder may still be waiting for its socket.
-_YOUNG = 60.0
+_MIN_AGE = 60.0
 
 
 def transport_for(spec: EndpointSpec) -> Transport:
@@ -85,7 +85,7 @@ def sweep(base: str) -> None:
 def _remove_dead(folder: os.DirEntry[str]) -> None:
     info = folder.stat(follow_symlinks=False)
     private = stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() and not info.st_mode & 0o077
-    if not private or time.time() - info.st_mtime < _YOUNG:
+    if not private or time.time() - info.st_mtime < _MIN_AGE:
         return
     paths = [os.path.join(folder.path, name) for name in os.listdir(folder.path)]
     if all(_is_dead(path) for path in paths):

@@ -16,7 +16,7 @@ from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachab
 from backends.quoting import command_line
 from backends.transport.base import MAX_SOCKET_PATH, PrivateDirectory
 
-_CONNECT_LIMIT = 5.0
+_CONNECT_TIMEOUT = 5.0
 #: Socket paths that the docker SDK takes literally.
 _PLAIN = re.compile(r"[\w./@+=,-]+\Z", re.ASCII)
 
@@ -36,7 +36,7 @@ class LocalTransport:
 
     async def open(self) -> str:
         path = self._reachable_path()
-        deadline = asyncio.get_running_loop().time() + _CONNECT_LIMIT
+        deadline = asyncio.get_running_loop().time() + _CONNECT_TIMEOUT
         while True:
             try:
                 # Connecting to a unix socket never waits: it succeeds, or fails, or the queue of the listener is full.
@@ -107,13 +107,15 @@ def _is_other_file(path: str) -> bool:
 
 def _denied(path: str, original: str) -> PermissionRefused:
     user, groups = _user(), _groups()
-    me = f"You are {user}, in {'group' if len(groups) == 1 else 'groups'} {', '.join(groups)}."
+    identity = f"You are {user}, in {'group' if len(groups) == 1 else 'groups'} {', '.join(groups)}."
     try:
         status = os.stat(path)
     except OSError:
-        closed = _closed_folder(path)
+        closed = _inaccessible_folder(path)
         return PermissionRefused(
-            f"{user} may not enter {closed}, the folder of the engine's socket {path}.", hint=me, original=original
+            f"{user} may not enter {closed}, the folder of the engine's socket {path}.",
+            hint=identity,
+            original=original,
         )
     owner, group = _user_name(status.st_uid), _group_name(status.st_gid)
     message = (
@@ -124,15 +126,17 @@ def _denied(path: str, original: str) -> PermissionRefused:
         hint = f"Omit --user from docker run, or add --group-add {status.st_gid}."
         return PermissionRefused(message, hint=hint, original=original)
     if group in groups or not status.st_mode & stat.S_IWGRP or group == "root":
-        return PermissionRefused(message, hint=f"{me} Run dnet-tui as {owner}, or ask who runs it.", original=original)
+        return PermissionRefused(
+            message, hint=f"{identity} Run dnet-tui as {owner}, or ask who runs it.", original=original
+        )
     if user in _members(status.st_gid):
         hint = f"{user} is in group {group} since this session began: log in again, or run newgrp {group}."
     else:
-        hint = f"{me} To join: {command_line('sudo usermod -aG', group, user)}, then log in again."
+        hint = f"{identity} To join: {command_line('sudo usermod -aG', group, user)}, then log in again."
     return PermissionRefused(message, hint=hint, original=original)
 
 
-def _closed_folder(path: str) -> str:
+def _inaccessible_folder(path: str) -> str:
     """Returns the outermost folder on the path that may not be entered."""
     folder = os.path.abspath(path)
     parents = []

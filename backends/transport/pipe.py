@@ -124,9 +124,9 @@ class TlsPipe:
         self._incoming.write(data)
 
 
-async def relay(one: TcpPipe, other: TcpPipe) -> None:
+async def relay(first: TcpPipe, second: TcpPipe) -> None:
     """Copies both ways until both have ended, passing on half-closes; an error of either ends both."""
-    tasks = [asyncio.create_task(_copy(one, other)), asyncio.create_task(_copy(other, one))]
+    tasks = [asyncio.create_task(_copy(first, second)), asyncio.create_task(_copy(second, first))]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
     finally:

@@ -22,14 +22,14 @@ from backends.errors import (
     Unreachable,
 )
 from backends.ssh.channels import open_session, open_unix
-from backends.ssh.direct import Direct
-from backends.ssh.pool import Pool, SshLink
+from backends.ssh.direct import DirectClient
+from backends.ssh.engine_access import EngineAccess, EngineAccessFinder
+from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.relay import Client, Relay
 from backends.ssh.report import LinkPhase, Reach
-from backends.ssh.resolve import Resolution, Resolver
+from backends.ssh.resolve import Resolution, TargetResolver
 from backends.ssh.sessions import Sessions, SessionSlot
-from backends.ssh.target import Target
-from backends.ssh.way import Way, WayFinder
+from backends.ssh.target import SshTarget
 from backends.transport.base import PrivateDirectory
 
 if TYPE_CHECKING:
@@ -44,28 +44,28 @@ class SshTransport:
     def __init__(
         self,
         resolve: Resolve,
-        pool: Pool,
+        pool: SshPool,
         *,
         endpoint: str,
         sudo: bool = False,
-        on_return: Callable[[], None] | None = None,
+        on_reconnect: Callable[[], None] | None = None,
     ) -> None:
         """``resolve`` is called at the first ``open`` and after ``allow``. ``sudo`` permits trying ``sudo -n docker``
         where the mapping leaves it open. ``on_return`` is called when a lost connection is back by itself."""
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
-        self.on_return = on_return
+        self.on_reconnect = on_reconnect
         self._resolution: Resolution | None = None
         self._stack = contextlib.AsyncExitStack()
         self._link: SshLink | None = None
-        self._way: Way | None = None
+        self._access: EngineAccess | None = None
         self._directory: PrivateDirectory | None = None
         self._relay: Relay | None = None
         self._opening = asyncio.Lock()
         self._was_up = False
-        self.direct: Direct | None = None
+        self.direct: DirectClient | None = None
         """Way past the relay for reads, where the socket is forwarded."""
         self.reach = Reach()
-        self.told: Callable[[], None] = lambda: None
+        self.on_change: Callable[[], None] = lambda: None
         """Called after each change of ``reach``."""
 
     @property
@@ -76,7 +76,7 @@ class SshTransport:
     @property
     def how(self) -> str:
         """``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty before the first ``open``."""
-        return self._way.how if self._way is not None else ""
+        return self._access.how if self._access is not None else ""
 
     @property
     def link(self) -> SshLink | None:
@@ -93,14 +93,14 @@ class SshTransport:
             try:
                 return await self._open()
             except BackendError as error:
-                self._note(problem=error)
+                self._update_reach(problem=error)
                 raise
 
     async def close(self) -> None:
         if self._relay is not None:
             await self._relay.close()
             self._relay = None
-        await self._let_go()
+        await self._release_link()
         if self._directory is not None:
             self._directory.remove()
             self._directory = None
@@ -110,8 +110,8 @@ class SshTransport:
         for target in self.reach.targets:
             self._pool.allow(target)
         self._resolution = None
-        if self._link is None or self._link.report.phase is not LinkPhase.UP or self._narrow:
-            await self._let_go()  # also where the server's session limit may have changed
+        if self._link is None or self._link.report.phase is not LinkPhase.UP or self._single_session:
+            await self._release_link()  # also where the server's session limit may have changed
 
     @property
     def sudo(self) -> bool:
@@ -122,48 +122,50 @@ class SshTransport:
     async def _open(self) -> str:
         if self._resolution is None:
             self._resolution = await self._resolve()
-            self._note(targets=self._resolution.targets, passed_over=self._resolution.passed_over)
+            self._update_reach(targets=self._resolution.targets, skipped=self._resolution.skipped)
             if self._link is not None and self._link.target not in self._resolution.targets:
-                await self._let_go()  # another login is wanted now
+                await self._release_link()  # another login is wanted now
             if not self._resolution.targets:
                 raise Unreachable("This is the node itself: it is not reached over SSH.")
         if self._link is None:
             self._link = await self._connect(self._resolution.targets)
         link = self._link
-        await link.up()
+        await link.connect()
         self._was_up = True
-        if self._narrow:
-            raise _narrow_refusal(link)
-        finder = WayFinder(link, socket=self._resolution.socket, sudo=self.sudo, chosen=self._resolution.chosen)
+        if self._single_session:
+            raise _single_session_error(link)
+        finder = EngineAccessFinder(
+            link, socket=self._resolution.socket, sudo=self.sudo, use_remote_context=self._resolution.use_remote_context
+        )
         try:
-            self._way = await finder.find()
-            self._read_by(finder.direct)
+            self._access = await finder.find()
+            self._set_direct(finder.direct)
         finally:
-            self._note(link=link.report, steps=(*link.report.steps, *finder.steps))
-        self._note(how=self._way.how, note=self._way.note, problem=None)
+            self._update_reach(link=link.report, steps=(*link.report.steps, *finder.steps))
+        self._update_reach(how=self._access.how, note=self._access.note, problem=None)
         if self._relay is None or self._directory is None:
             self._directory = PrivateDirectory()
             self._relay = Relay(
-                self._channel, self._sessions_wanted, lambda: self._way is not None and not self._way.socket
+                self._channel, self._has_session_waiters, lambda: self._access is not None and not self._access.socket
             )
             await self._relay.listen(self._directory.socket("engine.sock"))
         return self._directory.socket("engine.sock")
 
-    def _read_by(self, direct: Direct | None) -> None:
+    def _set_direct(self, direct: DirectClient | None) -> None:
         if self.direct is not None:
             self.direct.close()
         self.direct = direct
 
-    async def _let_go(self) -> None:
-        self._read_by(None)
+    async def _release_link(self) -> None:
+        self._set_direct(None)
         self._link = None
         await self._stack.aclose()
 
-    async def _connect(self, targets: tuple[Target, ...]) -> SshLink:
+    async def _connect(self, targets: tuple[SshTarget, ...]) -> SshLink:
         """Returns the link of the first target that comes up. A refusal ends the search, since it is the machine's own:
         the others lead to the same machine, and a second refused login is one nearer to a ban."""
-        first: BackendError | None = None
-        unknown: Target | None = None
+        first_error: BackendError | None = None
+        unknown: SshTarget | None = None
         dead: set[str] = set()
         for target in targets:
             if not target.jump and target.host in dead:
@@ -171,89 +173,92 @@ class SshTransport:
             async with contextlib.AsyncExitStack() as stack:
                 link = await stack.enter_async_context(self._pool.lease(target))
                 try:
-                    with self._followed(link):
-                        await link.up(ask_host_key=len(targets) == 1)
+                    with self._report_progress(link):
+                        await link.connect(ask_host_key=len(targets) == 1)
                 except HostKeyUnknown:
                     # The host key may be known under the node's other name; the user is asked only after both were
                     # tried.
                     unknown = unknown or target
                 except (AuthRefused, HostKeyRefused):
-                    self._note(link=link.report, steps=link.report.steps)
+                    self._update_reach(link=link.report, steps=link.report.steps)
                     raise
                 except (Unreachable, TimedOut, Disconnected) as error:
-                    first = first or error
+                    first_error = first_error or error
                     dead.update(link.addresses)
                 else:
-                    self._keep(stack, link)
+                    self._hold_link(stack, link)
                     return link
-                self._note(link=link.report, steps=link.report.steps)
+                self._update_reach(link=link.report, steps=link.report.steps)
         if unknown is not None:
             async with contextlib.AsyncExitStack() as stack:
                 link = await stack.enter_async_context(self._pool.lease(unknown))
                 try:
-                    with self._followed(link):
-                        await link.up()
+                    with self._report_progress(link):
+                        await link.connect()
                 finally:
-                    self._note(link=link.report, steps=link.report.steps)
-                self._keep(stack, link)
+                    self._update_reach(link=link.report, steps=link.report.steps)
+                self._hold_link(stack, link)
                 return link
-        raise first or Unreachable(f"{self._endpoint} cannot be reached.")
+        raise first_error or Unreachable(f"{self._endpoint} cannot be reached.")
 
     @contextlib.contextmanager
-    def _followed(self, link: SshLink) -> Iterator[None]:
+    def _report_progress(self, link: SshLink) -> Iterator[None]:
         """Reports a link's state while it is being opened: that may take as long as a user takes to answer."""
-        end = link.on_change(lambda: self._note(link=link.report))
+        unsubscribe = link.on_change(lambda: self._update_reach(link=link.report))
         try:
             yield
         finally:
-            end()
+            unsubscribe()
 
-    def _keep(self, stack: contextlib.AsyncExitStack, link: SshLink) -> None:
+    def _hold_link(self, stack: contextlib.AsyncExitStack, link: SshLink) -> None:
         self._stack = stack.pop_all()
-        self._stack.callback(link.on_change(lambda: self._changed(link)))
-        for asked, give in ((link.sessions.make_room, self._make_room), (link.sessions.give_up, self._give_up)):
-            asked.append(give)
-            self._stack.callback(asked.remove, give)
+        self._stack.callback(link.on_change(lambda: self._on_link_change(link)))
+        for callbacks, callback in (
+            (link.sessions.make_room, self._make_room),
+            (link.sessions.drop_optional, self._drop_optional),
+        ):
+            callbacks.append(callback)
+            self._stack.callback(callbacks.remove, callback)
 
-    def _changed(self, link: SshLink) -> None:
+    def _on_link_change(self, link: SshLink) -> None:
         """Reports the return of a connection. One that ends takes all relayed ones with it, by itself."""
-        self._note(link=link.report)
+        self._update_reach(link=link.report)
         phase = link.report.phase
         if phase is LinkPhase.LOST:
             self._was_up = False
-            self._note(problem=link.report.problem)
+            self._update_reach(problem=link.report.problem)
         elif phase is LinkPhase.UP and not self._was_up and not self._opening.locked():
             self._was_up = True
-            if self.on_return is not None:
-                self.on_return()
+            if self.on_reconnect is not None:
+                self.on_reconnect()
 
     async def _channel(self, client: Client) -> SSHChannel[bytes]:
-        link, way = self._link, self._way
-        if link is None or way is None or link.report.phase is not LinkPhase.UP:
+        link, access = self._link, self._access
+        if link is None or access is None or link.report.phase is not LinkPhase.UP:
             raise Disconnected("There is no SSH connection.")  # open() brings it back, and has the reason
-        if way.socket:
-            return await open_unix(link, client.remote, way.socket)
+        if access.socket:
+            return await open_unix(link, client.remote, access.socket)
 
         def on_slot(slot: SessionSlot) -> None:
             client.slot = slot
 
-        return await open_session(link, client.remote, way.command, client.use, on_slot)
+        return await open_session(link, client.remote, access.command, client.use, on_slot)
 
     @property
-    def _narrow(self) -> bool:
+    def _single_session(self) -> bool:
         """True if the server was found to allow one session only: the events would take it, and leave none for
         requests."""
-        link, way = self._link, self._way
-        return link is not None and way is not None and bool(way.command) and link.sessions.limit < 2
+        link, access = self._link, self._access
+        return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
 
-    def _sessions_wanted(self) -> bool:
-        return self._link is not None and self._link.sessions.wanted
+    def _has_session_waiters(self) -> bool:
+        return self._link is not None and self._link.sessions.has_waiters
 
     def _make_room(self) -> bool:
         return self._relay is not None and self._relay.make_room()
 
-    def _give_up(self) -> bool:
-        return self._relay is not None and self._relay.give_up()
+    def _drop_optional(self) -> bool:
+        return self._relay is not None and self._relay.drop_optional()
 
     @property
     def shared(self) -> SshTransport:
@@ -261,14 +266,14 @@ class SshTransport:
         return self
 
     @property
-    def crowded(self) -> str:
-        sessions = self._counted
+    def saturation_reason(self) -> str:
+        sessions = self._limited_sessions
         if sessions is None or not sessions.crowded:
             return ""
         return f"its sshd allows {sessions.limit} sessions, and shells or commands have all but the one for questions"
 
     def starved(self, since: float) -> bool:
-        sessions = self._counted
+        sessions = self._limited_sessions
         return sessions is not None and sessions.starved(since)
 
     @property
@@ -276,19 +281,19 @@ class SshTransport:
         return self._link.received if self._link is not None else 0
 
     @property
-    def _counted(self) -> Sessions | None:
+    def _limited_sessions(self) -> Sessions | None:
         """Sessions of an open connection of which every use takes one."""
-        link, way = self._link, self._way
-        if link is None or way is None or way.socket or link.report.phase is not LinkPhase.UP:
+        link, access = self._link, self._access
+        if link is None or access is None or access.socket or link.report.phase is not LinkPhase.UP:
             return None
         return link.sessions
 
-    def _note(self, **changes: object) -> None:
+    def _update_reach(self, **changes: object) -> None:
         self.reach = replace(self.reach, **changes)
-        self.told()
+        self.on_change()
 
 
-def _narrow_refusal(link: SshLink) -> Unreachable:
+def _single_session_error(link: SshLink) -> Unreachable:
     host = link.target.host
     return Unreachable(
         f"The login at {host} works, but its sshd forwards no socket and has one session only.",
@@ -297,7 +302,7 @@ def _narrow_refusal(link: SshLink) -> Unreachable:
     )
 
 
-def transport_of(spec: EndpointSpec, pool: Pool, resolver: Resolver, *, sudo: bool = False) -> SshTransport:
+def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshTransport:
     """Creates the transport of an ``ssh://`` endpoint, not opened yet."""
 
     parts = urlsplit(spec.url)
@@ -314,7 +319,7 @@ def transport_of(spec: EndpointSpec, pool: Pool, resolver: Resolver, *, sudo: bo
             raise BadAddress(f"The address of {spec.origin} makes no sense: {error}.") from error
         target = await resolver.login(host, unquote(parts.username or ""), port, spec.origin)
         path = unquote(parts.path) if parts.path not in ("", "/") else ""
-        return Resolution((target,), socket=path, chosen=True)
+        return Resolution((target,), socket=path, use_remote_context=True)
 
     shown = f"ssh://{parts.netloc.rpartition('@')[2]}" if parts.password else spec.url
     return SshTransport(resolve, pool, endpoint=shown, sudo=sudo)
@@ -323,4 +328,4 @@ def transport_of(spec: EndpointSpec, pool: Pool, resolver: Resolver, *, sudo: bo
 def default_transport(spec: EndpointSpec) -> SshTransport:
     """Creates the transport for programs without a pool of their own: nobody is asked, nothing is shared with other
     endpoints."""
-    return transport_of(spec, Pool(), Resolver())
+    return transport_of(spec, SshPool(), TargetResolver())

@@ -8,12 +8,12 @@ import socket
 import ssl
 
 from backends.contexts import EndpointSpec, TlsMaterial
-from backends.engine.front import front_of
+from backends.engine.request_defaults import defaults_for
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable, last_address
 from backends.transport.base import PrivateDirectory
 from backends.transport.pipe import PlainPipe, TcpPipe, TlsPipe, relay
 
-_CONNECT_LIMIT = 10.0
+_CONNECT_TIMEOUT = 10.0
 
 
 class TcpTransport:
@@ -77,12 +77,12 @@ class TcpTransport:
         """Sends one ping: with TLS 1.3 a server refuses our certificate only after the handshake."""
         connected = False
         try:
-            async with asyncio.timeout(_CONNECT_LIMIT):
+            async with asyncio.timeout(_CONNECT_TIMEOUT):
                 pipe = await self._connect()
                 connected = True
                 try:
-                    await pipe.write(front_of(self._spec.url).request("GET", "/_ping", {"Connection": "close"}))
-                    answer = await pipe.read()
+                    await pipe.write(defaults_for(self._spec.url).request("GET", "/_ping", {"Connection": "close"}))
+                    response = await pipe.read()
                 finally:
                     pipe.close()
         except (OSError, ssl.SSLError, TimeoutError) as error:
@@ -90,18 +90,18 @@ class TcpTransport:
                 # The alert with the reason may be lost, since the server closes with our ping unread.
                 raise refused_certificate(self._spec, "it closed the connection after the handshake") from error
             raise explain(self._spec, error) from error
-        if b"HTTP request to an HTTPS server" in answer:
+        if b"HTTP request to an HTTPS server" in response:
             raise Unreachable(
                 f"The engine at {self._spec.url} speaks only TLS.",
                 hint="Set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH, or use a context with certificates.",
             )
-        if not answer.startswith(b"HTTP/"):
+        if not response.startswith(b"HTTP/"):
             raise Unreachable(
                 f"What answers at {self._spec.url} is no Docker engine."
-                if answer
+                if response
                 else f"{self._spec.url} accepts connections and closes them without an answer.",
                 hint="Check host and port, and whether the engine there wants TLS.",
-                original=answer[:200].decode(errors="replace"),
+                original=response[:200].decode(errors="replace"),
             )
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -110,7 +110,7 @@ class TcpTransport:
         self._clients.add(task)
         client = PlainPipe(reader, writer)
         try:
-            async with asyncio.timeout(_CONNECT_LIMIT):
+            async with asyncio.timeout(_CONNECT_TIMEOUT):
                 server = await self._connect()
             try:
                 await relay(client, server)
@@ -163,8 +163,8 @@ def _reason(error: BaseException) -> str:
 
 def refused_certificate(spec: EndpointSpec, reason: str, original: str = "") -> PermissionRefused:
     """Returns the error of an engine that wants another client certificate, or one at all."""
-    given = spec.tls is not None and spec.tls.cert is not None
-    verdict = "refuses our certificate" if given else "requires a client certificate"
+    has_certificate = spec.tls is not None and spec.tls.cert is not None
+    verdict = "refuses our certificate" if has_certificate else "requires a client certificate"
     return PermissionRefused(
         f"The engine at {spec.url} {verdict}: {reason}.",
         hint="It needs cert.pem and key.pem signed by its own CA.",

@@ -13,16 +13,16 @@ from backends.change.spec import nested
 from backends.errors import ApiError, BackendError, NotFound, TimedOut
 from backends.model import Container
 from backends.model.load import ID_LENGTH
-from backends.watcher.reports import Counters, LoadReport, NodeCounters
+from backends.watcher.reports import ContainerCounters, LoadReport, NodeCounters
 
 #: Seconds of CPU that one answer takes the engine, and the share of a core that all may take.
-_PRICE, _SHARE = 0.01, 0.02
+_REQUEST_COST, _CPU_BUDGET = 0.01, 0.02
 #: Requests at once: an engine before 23.0 takes a second for each.
-_AT_ONCE = 8
+_MAX_CONCURRENT = 8
 #: Containers of a node up to which each round reads all. Of more, it reads those on screen and ``_TURN`` others.
-ALL, _TURN = 200, 10
+READ_ALL_LIMIT, _BATCH_SIZE = 200, 10
 #: Seconds between the first two readings of a container: only two tell how much is used.
-_SECOND = 2.0
+_SECOND_SAMPLE_DELAY = 2.0
 
 
 async def reports(
@@ -36,11 +36,11 @@ async def reports(
     which the engine gives as the limit of those that have none. ``shown`` names those on screen; ``None`` where
     somebody waits for all. Raises ``BackendError`` once the engine is gone."""
     loop = asyncio.get_running_loop()
-    gate = asyncio.Semaphore(_AT_ONCE)
-    known: dict[str, None] = {}  # what was asked for, the longest ago first
+    gate = asyncio.Semaphore(_MAX_CONCURRENT)
+    polled: dict[str, None] = {}  # what was asked for, the longest ago first
     owed = 0.0  # time until which the budget is spent
 
-    async def one(id: str) -> Counters | BackendError:
+    async def fetch_stats(id: str) -> ContainerCounters | BackendError:
         async with gate:
             try:
                 params = {"stream": "false", "one-shot": "true"}
@@ -49,63 +49,63 @@ async def reports(
                 return error  # it has just ended, or hangs; an engine that is gone ends it all
 
     async def read(names: Sequence[str], running: Mapping[str, str], pause: float, again: bool = False) -> LoadReport:
-        began = loop.time()
-        answers = await asyncio.gather(*[one(running[name]) for name in names])
-        changed = {name: one for name, one in zip(names, answers, strict=True) if isinstance(one, Counters)}
-        failed = [one for one in answers if isinstance(one, BackendError) and not isinstance(one, NotFound)]
+        started = loop.time()
+        results = await asyncio.gather(*[fetch_stats(running[name]) for name in names])
+        changed = {name: one for name, one in zip(names, results, strict=True) if isinstance(one, ContainerCounters)}
+        failed = [one for one in results if isinstance(one, BackendError) and not isinstance(one, NotFound)]
         if failed and not changed and not again:
             raise failed[-1]
-        gone = [name for name in known if name not in running] + [name for name in names if name not in changed]
+        gone = [name for name in polled if name not in running] + [name for name in names if name not in changed]
         for name in (*gone, *names):
-            known.pop(name, None)
-        known.update(dict.fromkeys(names))
-        cost = 100 * len(names) * _PRICE / pause
-        return LoadReport(began, pause, cost, NodeCounters(0.0, 0, 0, 0), changed, tuple(gone))
+            polled.pop(name, None)
+        polled.update(dict.fromkeys(names))
+        cost = 100 * len(names) * _REQUEST_COST / pause
+        return LoadReport(started, pause, cost, NodeCounters(0.0, 0, 0, 0), changed, tuple(gone))
 
     while True:
-        began, seen = loop.time(), shown()
-        running = {box.id[:ID_LENGTH]: box.id for box in containers()}
+        started, visible = loop.time(), shown()
+        running = {container.id[:ID_LENGTH]: container.id for container in containers()}
         names = list(running)
-        if seen is not None and len(names) > ALL:
-            by_turn = [*filterfalse(known.__contains__, running), *filter(running.__contains__, known)]
-            names = [name for name in by_turn if name in seen][:ALL]
-            names += islice(filterfalse(seen.__contains__, by_turn), _TURN)
-        parted, first = len(names) < len(running), not known
-        new = [name for name in names if name not in known] if parted or first else []
-        pause = max(every(), (len(names) + parted * len(new)) * _PRICE / _SHARE)
-        owed = max(owed, began) + pause
+        if visible is not None and len(names) > READ_ALL_LIMIT:
+            by_turn = [*filterfalse(polled.__contains__, running), *filter(running.__contains__, polled)]
+            names = [name for name in by_turn if name in visible][:READ_ALL_LIMIT]
+            names += islice(filterfalse(visible.__contains__, by_turn), _BATCH_SIZE)
+        is_partial, first = len(names) < len(running), not polled
+        new = [name for name in names if name not in polled] if is_partial or first else []
+        pause = max(every(), (len(names) + is_partial * len(new)) * _REQUEST_COST / _CPU_BUDGET)
+        owed = max(owed, started) + pause
         yield await read(names, running, pause)
         if new or first:
-            await asyncio.sleep(max(0.0, began + _SECOND - loop.time()))
+            await asyncio.sleep(max(0.0, started + _SECOND_SAMPLE_DELAY - loop.time()))
             yield await read(new, running, pause, again=True)
         while (left := owed - loop.time()) > 0:
-            await asyncio.sleep(min(left, _SECOND) if parted else left)
+            await asyncio.sleep(min(left, _SECOND_SAMPLE_DELAY) if is_partial else left)
             # Who scrolls does not wait for the round, as long as the budget is not overdrawn by more than a burst.
             now = shown()
-            unread = now is None or any(name in running and name not in known for name in now)
-            if parted and unread and owed - loop.time() < ALL * _PRICE / _SHARE:
+            unread = now is None or any(name in running and name not in polled for name in now)
+            if is_partial and unread and owed - loop.time() < READ_ALL_LIMIT * _REQUEST_COST / _CPU_BUDGET:
                 break
 
 
-def counters(answer: Any, machine: int) -> Counters:
+def counters(stats_json: Any, machine_memory: int) -> ContainerCounters:
     """Reads an answer of the stats API. ``machine`` is the memory of the machine."""
 
     def number(*path: str) -> int:
-        return int(nested(answer, *path) or 0)
+        return int(nested(stats_json, *path) or 0)
 
     moved = {"read": 0, "write": 0}
-    for entry in nested(answer, "blkio_stats", "io_service_bytes_recursive") or ():
-        way = str(entry.get("op", "")).lower()
-        if way in moved:
-            moved[way] += int(entry.get("value") or 0)
-    networks = (nested(answer, "networks") or {}).values()
-    stats = nested(answer, "memory_stats", "stats") or {}
+    for entry in nested(stats_json, "blkio_stats", "io_service_bytes_recursive") or ():
+        operation = str(entry.get("op", "")).lower()
+        if operation in moved:
+            moved[operation] += int(entry.get("value") or 0)
+    networks = (nested(stats_json, "networks") or {}).values()
+    stats = nested(stats_json, "memory_stats", "stats") or {}
     cache = int(stats.get("inactive_file") or stats.get("total_inactive_file") or 0)
     limit = number("memory_stats", "limit")
-    return Counters(
+    return ContainerCounters(
         cpu=number("cpu_stats", "cpu_usage", "total_usage"),
         memory=max(0, number("memory_stats", "usage") - cache),
-        memory_limit=limit if limit < machine else 0,
+        memory_limit=limit if limit < machine_memory else 0,
         received=sum(int(one.get("rx_bytes") or 0) for one in networks),
         sent=sum(int(one.get("tx_bytes") or 0) for one in networks),
         read=moved["read"],

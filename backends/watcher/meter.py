@@ -6,13 +6,13 @@ import msgspec
 from msgspec.structs import replace
 
 from backends.model.load import Load, NodeLoad, PackedLoads, pack
-from backends.watcher.reports import Counters, LoadReport
+from backends.watcher.reports import ContainerCounters, LoadReport
 
 #: Weight of the newest reading in what jumps from one to the next: the time spent waiting for the CPU limit, our cost.
 _NEWEST = 0.2
 
 #: Counters of a node are kept packed: as objects, those of 10,000 containers take 3 MB more.
-_pack, _unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(dict[str, Counters]).decode
+_pack, _unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(dict[str, ContainerCounters]).decode
 
 
 class Meter:
@@ -26,7 +26,7 @@ class Meter:
         self._read: dict[str, float] = {}
         """When docker was asked for each container. It is asked in turns: what a report lacks keeps its figures."""
 
-    def take(self, report: LoadReport, now: float) -> NodeLoad | None:
+    def update(self, report: LoadReport, now: float) -> NodeLoad | None:
         """Returns the load since the last report, ``None`` for the first one. ``now`` is in seconds since the epoch."""
         seconds, first = report.at - self._at, not self._at
         if not first and seconds <= 0:
@@ -38,7 +38,7 @@ class Meter:
             self._read.pop(id, None)
         in_turns = self._by == "docker"
         for id in () if in_turns else last.keys() - report.changed.keys():
-            if id not in loads or loads[id].moves:
+            if id not in loads or loads[id].is_active:
                 loads[id] = _load(last[id], last[id], seconds, loads.get(id))
         for id, counters in report.changed.items():
             before = last.get(id)
@@ -59,7 +59,7 @@ class Meter:
         disk, disk_free = node.fullest_disk
         return NodeLoad(
             containers=self._loads,
-            short=tuple(id for id, one in loads.items() if one.needs_more),
+            short=tuple(id for id, one in loads.items() if one.limits_too_low),
             cpu=max(0.0, 100 * busy / seconds),
             cores=node.cores,
             memory=node.memory,
@@ -74,14 +74,14 @@ class Meter:
         )
 
 
-def _load(old: Counters, new: Counters, seconds: float, known: Load | None) -> Load:
+def _load(old: ContainerCounters, new: ContainerCounters, seconds: float, previous: Load | None) -> Load:
     """Load between two readings. A counter that fell is that of a container that was started anew. ``known`` is the
     load before: the time spent waiting is that of the last readings, since it comes in bursts."""
     if new.cpu < old.cpu:
         old = new
     periods = new.periods - old.periods
     waited = (new.throttled - old.throttled) / periods if periods > 0 else 0.0
-    waited = waited if known is None else (1 - _NEWEST) * known.throttled + _NEWEST * waited
+    waited = waited if previous is None else (1 - _NEWEST) * previous.throttled + _NEWEST * waited
     return Load(
         _rate(new.cpu - old.cpu, seconds * 1e7),
         new.memory,

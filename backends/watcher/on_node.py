@@ -22,7 +22,7 @@ RARELY = 15.0
 #: Seconds that a closed connection stays in the tables, and between two looks at tables where nothing seems to move.
 TIME_WAIT, STILL = 60.0, 600.0
 #: Connections of a container that are told of; the kernel's own counts tell how many there were.
-MOST = 5000
+MAX_CONNECTIONS = 5000
 #: Seconds of CPU time that may pass until figures get a turn again.
 PART = 0.05
 #: Characters of a command line.
@@ -51,8 +51,8 @@ _WRITTEN = re.compile(rb"(?:Write |wbytes=)(\d+)")
 def number(text: bytes, key: bytes = b"") -> int:
     """Returns the number after a key; 0 where there is none."""
     at = text.find(key)
-    words = text[at + len(key) :].split(None, 1) if at >= 0 else []
-    return int(words[0]) if words and words[0].isdigit() else 0
+    fields = text[at + len(key) :].split(None, 1) if at >= 0 else []
+    return int(fields[0]) if fields and fields[0].isdigit() else 0
 
 
 def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> bytes:
@@ -81,11 +81,11 @@ def status(pid: str) -> "list[bytes]":
     return content(PROC + "/" + pid + "/stat").rpartition(b")")[2].split()
 
 
-class Container:
+class WatchedContainer:
     """Reads the counters of a container. Its files stay open, which makes the next time six times cheaper."""
 
     #: Highest descriptor that may stay open.
-    most_files = 0
+    max_files = 0
     #: Whether the processes of others cannot be seen.
     hidden = False
     #: Number of the node's own network.
@@ -121,7 +121,7 @@ class Container:
         try:
             if file is None:
                 file = os.open(self.path(what), os.O_RDONLY)
-                if file > self.most_files:
+                if file > self.max_files:
                     os.close(file)
                     return content(self.path(what))
                 self.files[what] = file
@@ -130,7 +130,7 @@ class Container:
             self.files.setdefault(what, -1)
             return b""
 
-    def look(self) -> int:
+    def sample_cpu(self) -> int:
         """Reads its CPU time, and returns it where it tells whether anything has happened: 0 where the kernel counts in
         ticks, which miss what is short. All is opened anew where it was started again."""
         usage = self.read("cpu")
@@ -141,7 +141,7 @@ class Container:
         if not self.here:
             pids = self.processes()
             fields = [(status(pid), pid) for pid in pids]  # read once: any of them may end meanwhile
-            ages = {int(found[19]): pid for found, pid in fields if found}
+            ages = {int(stat[19]): pid for stat, pid in fields if stat}
             try:
                 self.process = os.open(PROC + "/" + ages[min(ages)], os.O_RDONLY)
                 self.network = os.stat("net/dev", dir_fd=self.process).st_ino
@@ -152,10 +152,10 @@ class Container:
 
     def processes(self) -> "list[str]":
         """Returns the numbers of its processes, also of those in groups of their own below."""
-        found = []  # type: list[str]
+        pids = []  # type: list[str]
         for folder, _folders, _files in os.walk(os.path.dirname(self.path("cpu"))):
-            found += content(folder + "/cgroup.procs").decode().split()
-        return [pid for pid in found if pid != "0"]  # 0: on another node on this kernel
+            pids += content(folder + "/cgroup.procs").decode().split()
+        return [pid for pid in pids if pid != "0"]  # 0: on another node on this kernel
 
     def of_network(self, name: str) -> bytes:
         """Returns a file about its network; nothing where that is the node's own."""
@@ -165,27 +165,27 @@ class Container:
         """Returns what ``reports.Process`` holds of each of its processes. Users have their names on the node."""
         lines = [line.split(":") for line in content("/etc/passwd").decode("utf-8", "replace").splitlines()]
         users = {fields[2]: fields[0] for fields in lines if len(fields) > 2}
-        found = []  # type: list[list[object]]
+        rows = []  # type: list[list[object]]
         for pid in self.processes():
             folder, fields = PROC + "/" + pid, status(pid)
             uids = content(folder + "/status").partition(b"\nUid:")[2].split()
             if fields and uids:  # else it has just ended
                 user = uids[1].decode()
-                words = (
+                cmdline = (
                     content(folder + "/cmdline", limit=4 * WIDTH).replace(b"\0", b" ").strip()
                     or b"[" + content(folder + "/comm").strip() + b"]"
                 )
                 cpu = (int(fields[11]) + int(fields[12])) / float(os.sysconf("SC_CLK_TCK"))
                 memory = int(fields[21]) * resource.getpagesize()
-                command = words.decode("utf-8", "replace")
+                command = cmdline.decode("utf-8", "replace")
                 command = command if len(command) <= WIDTH else command[: WIDTH - 1] + "\u2026"
-                found.append([int(pid), users.get(user, user), cpu, memory, command])
-        return found
+                rows.append([int(pid), users.get(user, user), cpu, memory, command])
+        return rows
 
     def read_counters(self, now: float) -> "list[float]":
         """Returns what ``reports.Counters`` holds; what it was while the container has used no CPU. Nothing of one that
         has no process here: it begins just now, or belongs to another node on this kernel."""
-        cpu = self.look()
+        cpu = self.sample_cpu()
         if cpu and cpu == self.seen and now < self.complete:
             return self.counters
         if not self.here:
@@ -247,9 +247,9 @@ class Sockets:
         self.listens = None  # type: list[tuple[str, str]] | None
         self.tables = {"tcp": Table(), "tcp6": Table(), "udp": Table(), "udp6": Table()}
 
-    def changes(self, container: Container, now: float) -> "dict[str, object]":
+    def changes(self, container: WatchedContainer, now: float) -> "dict[str, object]":
         """Returns the fields of ``reports.SocketChanges``; none where nothing has changed."""
-        cpu = container.look()
+        cpu = container.sample_cpu()
         if self.network != container.network:
             self.network, self.until = container.network, 0.0
             for table in self.tables.values():
@@ -272,17 +272,17 @@ class Sockets:
             unmoved = name[:3] == "udp" or unseen <= 0 or (table.quiet and waiting <= 0)
             if unmoved and count == table.in_use and now < table.until:
                 continue
-            found = self._read(container.of_network(name), name[:3], table)
-            lost = table.known.keys() - found.keys()
+            states = self._read(container.of_network(name), name[:3], table)
+            lost = table.known.keys() - states.keys()
             for key in lost:
                 del table.known[key]
-            begun = [key for key in found if key not in table.known][: MOST - len(table.known)]
-            ended = [key for key, closed in table.known.items() if found[key] == 6 and not closed]
-            table.known.update((key, found[key] == 6) for key in begun + ended)
-            closed = list(found.values()).count(6)
-            table.in_use, table.quiet, table.until = count, not found, now + (TIME_WAIT if closed else STILL)
-            unseen, waiting = unseen - len(begun), waiting - closed
-            new += [key + (found[key],) for key in begun + ended]
+            started = [key for key in states if key not in table.known][: MAX_CONNECTIONS - len(table.known)]
+            ended = [key for key, closed in table.known.items() if states[key] == 6 and not closed]
+            table.known.update((key, states[key] == 6) for key in started + ended)
+            closed = list(states.values()).count(6)
+            table.in_use, table.quiet, table.until = count, not states, now + (TIME_WAIT if closed else STILL)
+            unseen, waiting = unseen - len(started), waiting - closed
+            new += [key + (states[key],) for key in started + ended]
             gone += lost
         self.until = min(table.until for table in self.tables.values())
         listens = sorted(set().union(*(table.listens for table in self.tables.values())))
@@ -297,7 +297,7 @@ class Sockets:
 
     def _read(self, text: bytes, protocol: str, table: Table) -> "dict[tuple[str, str, str], int]":
         """Returns the states of the connections in a table, and notes who listens."""
-        table.listens, found = set(), {}
+        table.listens, states = set(), {}
         for line in text.decode().split("\n")[1:-1]:  # the last line may be cut
             _number, local, remote, code, _rest = line.split(None, 4)
             state = int(code, 16)
@@ -306,11 +306,11 @@ class Sockets:
             if state == 10 or (protocol == "udp" and remote.endswith(":0000")):
                 table.listens.add((protocol, local))
             elif state not in (2, 3, 7):  # attempts, and those that are not connected
-                found[protocol, local, remote] = state
-        return found
+                states[protocol, local, remote] = state
+        return states
 
 
-class Node:
+class WatchedNode:
     """Finds the containers of this node, and reads its own counters."""
 
     def __init__(self) -> None:
@@ -336,15 +336,15 @@ class Node:
             return
         if listed == self.listed:
             return
-        self.listed, there = listed, {}
+        self.listed, groups = listed, {}
         for folder, names in zip(self.parents, listed):
             for match in filter(None, map(_CONTAINER.search, names)):
-                there[match.group(1)[:12]] = folder[len(self.root) :] + "/" + match.string
-        for name in [name for name in self.containers if name not in there]:
+                groups[match.group(1)[:12]] = folder[len(self.root) :] + "/" + match.string
+        for name in [name for name in self.containers if name not in groups]:
             self.containers.pop(name).close()
-        for name in there:
+        for name in groups:
             if name not in self.containers:
-                self.containers[name] = Container(name, there[name])
+                self.containers[name] = WatchedContainer(name, groups[name])
 
     def read_counters(self, folders: "list[str]") -> "list[float]":
         """Returns what ``reports.NodeCounters`` holds; ``folders`` are in the file systems to measure."""
@@ -372,13 +372,13 @@ class Pace:
         self.began = 0.0  # CPU time at the beginning of this part of it
         self.last = (0.0, 0.0)  # (time, CPU time) at the last report
 
-    def want(self, seconds: float, anew: bool = False) -> None:
+    def set_interval(self, seconds: float, restart: bool = False) -> None:
         """Takes what is wanted; anything new begins at once."""
-        if seconds != self.wanted or anew:
+        if seconds != self.wanted or restart:
             self.wanted = self.every = seconds
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
-    def begin(self, part: bool = False) -> float:
+    def start(self, part: bool = False) -> float:
         """Begins a round, or another part of it, and returns the time."""
         now, self.began = time.monotonic(), time.process_time()
         if not part:
@@ -403,12 +403,12 @@ class Program:
     """Writes what is wanted until its input ends."""
 
     def __init__(self) -> None:
-        self.node = Node()
+        self.node = WatchedNode()
         self.load, self.traffic = Pace(0.016, second=0.5), Pace(0.028)  # 2 and 3 %, less what is between
-        self.asked = ""  # the container whose processes are wanted
+        self.processes_of = ""  # the container whose processes are wanted
         self.folders = [""]  # those with docker's files and with containerd's
-        self.told = {}  # type: dict[str, list[float]]
-        self.own = Container("", "")
+        self.reported = {}  # type: dict[str, list[float]]
+        self.own = WatchedContainer("", "")
         self.own.process, self.own.here = os.open(PROC + "/self", os.O_RDONLY), True
         self.sockets = {}  # type: dict[str, Sockets]
         self.turn = []  # type: list[Container] # those whose sockets are still to be read in this round
@@ -416,7 +416,7 @@ class Program:
 
     def run(self) -> None:
         """Reads until the input ends, or is silent."""
-        hello = {"by": "python", "cgroups": VERSION, "order": sys.byteorder, "hidden": Container.hidden}
+        hello = {"by": "python", "cgroups": VERSION, "order": sys.byteorder, "hidden": WatchedContainer.hidden}
         write('{"hello":%s}\n' % compact(hello))
         while True:
             due = min(self.load.due, self.traffic.due)
@@ -426,9 +426,9 @@ class Program:
                     return
                 self.listen(data)
             elif time.monotonic() >= self.load.due:
-                self.read_load(self.load.begin())
+                self.read_load(self.load.start())
             elif time.monotonic() >= self.traffic.due:
-                self.read_traffic(self.traffic.begin(part=bool(self.turn)))
+                self.read_traffic(self.traffic.start(part=bool(self.turn)))
 
     def listen(self, data: bytes) -> None:
         """Takes lines of the input. Those that are no objects are for the program in awk."""
@@ -436,11 +436,11 @@ class Program:
         *lines, self.input = (self.input + data).split(b"\n")
         for line in lines:
             if line.startswith(b"{"):
-                wanted, before = json.loads(line.decode()), self.asked
-                self.asked, images = wanted.get("processes", ""), wanted.get("images", "")
-                self.folders = [wanted.get("folder", "")] + ([images] if images else [])
-                self.load.want(wanted.get("load", 0.0), anew=self.asked != before)
-                self.traffic.want(wanted.get("traffic", 0.0))
+                request, before = json.loads(line.decode()), self.processes_of
+                self.processes_of, images = request.get("processes", ""), request.get("images", "")
+                self.folders = [request.get("folder", "")] + ([images] if images else [])
+                self.load.set_interval(request.get("load", 0.0), restart=self.processes_of != before)
+                self.traffic.set_interval(request.get("traffic", 0.0))
 
     def read_load(self, now: float) -> None:
         """Writes the figures that have changed, and the processes of one container."""
@@ -448,15 +448,15 @@ class Program:
         changed = {}
         for name, container in self.node.containers.items():
             counters = container.read_counters(now)
-            if counters and counters != self.told.get(name):
-                changed[name] = self.told[name] = counters
-        gone = [name for name in self.told if name not in self.node.containers]
+            if counters and counters != self.reported.get(name):
+                changed[name] = self.reported[name] = counters
+        gone = [name for name in self.reported if name not in self.node.containers]
         for name in gone:
-            del self.told[name]
-        one = self.node.containers.get(self.asked)
-        found = one.list_processes() if one else []
-        if found:  # else it is on another node
-            write('{"processes":%s}\n' % compact({"of": self.asked, "at": now, "processes": found}))
+            del self.reported[name]
+        selected = self.node.containers.get(self.processes_of)
+        processes = selected.list_processes() if selected else []
+        if processes:  # else it is on another node
+            write('{"processes":%s}\n' % compact({"of": self.processes_of, "at": now, "processes": processes}))
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
@@ -505,11 +505,11 @@ def main() -> None:
     """Makes room for open files and begins."""
     rename(sys.argv[-1])
     _soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    most = 65536 if hard == resource.RLIM_INFINITY else min(hard, 65536)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, hard))
-    Container.most_files = most // 2  # the others are for the folder of each container's process
-    Container.hidden = not content(PROC + "/1/stat")
-    Container.node_network = os.stat(PROC + "/self/net/dev").st_ino
+    limit = 65536 if hard == resource.RLIM_INFINITY else min(hard, 65536)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+    WatchedContainer.max_files = limit // 2  # the others are for the folder of each container's process
+    WatchedContainer.hidden = not content(PROC + "/1/stat")
+    WatchedContainer.node_network = os.stat(PROC + "/self/net/dev").st_ino
     signal.alarm(SILENCE)
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     Program().run()

@@ -6,10 +6,10 @@ from __future__ import annotations
 import msgspec
 
 from backends.model.load import ID_LENGTH as ID_LENGTH
-from backends.model.load import NEAR
+from backends.model.load import NEAR_LIMIT
 
 
-class Counters(msgspec.Struct, array_like=True, frozen=True, gc=False):
+class ContainerCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """Counters of a container; all that grow do so since its start. They are read by place: a new one goes to the
     end."""
 
@@ -57,7 +57,7 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
         size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)
-        return (size, free) if all(disk[0] for disk in disks) or free < (1 - NEAR) * size else (0, 0)
+        return (size, free) if all(disk[0] for disk in disks) or free < (1 - NEAR_LIMIT) * size else (0, 0)
 
 
 class LoadReport(msgspec.Struct, frozen=True):
@@ -70,7 +70,7 @@ class LoadReport(msgspec.Struct, frozen=True):
     cost: float
     """What the program took since the last round, in percent of one core."""
     node: NodeCounters
-    changed: dict[str, Counters] = {}
+    changed: dict[str, ContainerCounters] = {}
     gone: tuple[str, ...] = ()
 
 
@@ -106,7 +106,7 @@ class TrafficReport(msgspec.Struct, frozen=True):
     """Whether the rest of this round follows."""
 
 
-class Process(msgspec.Struct, array_like=True, frozen=True, gc=False):
+class ProcessInfo(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """A process of a container."""
 
     pid: int
@@ -123,7 +123,7 @@ class ProcessReport(msgspec.Struct, frozen=True):
 
     of: str
     at: float
-    processes: tuple[Process, ...] = ()
+    processes: tuple[ProcessInfo, ...] = ()
 
 
 class Hello(msgspec.Struct, frozen=True):
@@ -139,7 +139,7 @@ class Hello(msgspec.Struct, frozen=True):
     """Whether ``/proc`` hides the processes of others, and network figures with them."""
 
 
-class Report(msgspec.Struct, frozen=True):
+class WatcherMessage(msgspec.Struct, frozen=True):
     """One line: one of these is set."""
 
     hello: Hello | None = None
@@ -148,7 +148,7 @@ class Report(msgspec.Struct, frozen=True):
     processes: ProcessReport | None = None
 
 
-class Wanted(msgspec.Struct, frozen=True, omit_defaults=True):
+class WatchRequest(msgspec.Struct, frozen=True, omit_defaults=True):
     """What the program is told, a JSON object per line. It ends when it has been told nothing for ``SILENCE`` seconds,
     or its input ends."""
 
@@ -167,5 +167,5 @@ class Wanted(msgspec.Struct, frozen=True, omit_defaults=True):
 #: Seconds without a line after which the program ends by itself: its connection is dead.
 SILENCE = 60.0
 
-read_report = msgspec.json.Decoder(Report).decode
-write_wanted = msgspec.json.Encoder().encode
+read_report = msgspec.json.Decoder(WatcherMessage).decode
+encode_request = msgspec.json.Encoder().encode

@@ -11,7 +11,7 @@ class Version(Wire):
     Index: int = 0
 
 
-class Named(Wire):
+class NameOnly(Wire):
     """Object of which only the name matters here."""
 
     Name: str = ""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from backends.model import Attachment, Container, ContainerMount, PortBinding
-from backends.wire.lenient import Many, StrList, StrMap, Wire
+from backends.wire.lenient import ListDecoder, StrList, StrMap, Wire
 
 #: Label of the containers that dnet-tui itself starts for a moment; lists leave them out.
 HELPER = "dnet-tui.helper"
@@ -41,13 +41,13 @@ class Status(NamedTuple):
     exit_code: int | None = None
 
 
-def parse(words: str) -> Status:
+def parse(text: str) -> Status:
     """Parses ``Up 2 days (healthy)``, ``Exited (137) 3 minutes ago``, ``Restarting (1) 4 seconds ago`` …"""
     age = None
-    if found := _AGE.search(words):
-        age = 0.0 if found["less"] else int(found["n"] or 1) * _UNITS[found["unit"]]
-    code = _CODE.search(words) if words.startswith(("Exited", "Restarting")) else None
-    health = _HEALTH.search(words) if words.startswith("Up") else None
+    if match := _AGE.search(text):
+        age = 0.0 if match["less"] else int(match["n"] or 1) * _UNITS[match["unit"]]
+    code = _CODE.search(text) if text.startswith(("Exited", "Restarting")) else None
+    health = _HEALTH.search(text) if text.startswith("Up") else None
     return Status(age, health[1] if health else "", int(code[1]) if code else None)
 
 
@@ -111,7 +111,7 @@ class _Container(Wire):
     Mounts: list[Mount] | None = None
 
 
-_CONTAINERS = Many(_Container)
+_CONTAINERS = ListDecoder(_Container)
 _HEALTHS = frozenset({"starting", "healthy", "unhealthy"})
 
 
@@ -125,7 +125,7 @@ def container_name(names: list[str] | None) -> str:
 
 def attachments(networks: dict[str, EndpointSettings | None] | None) -> tuple[Attachment, ...]:
     """Returns the endpoints of a container, in the engine's order."""
-    found: tuple[Attachment, ...] = ()
+    result: tuple[Attachment, ...] = ()
     for name, end in (networks or {}).items():
         if end is not None:
             attachment = Attachment(
@@ -139,24 +139,24 @@ def attachments(networks: dict[str, EndpointSettings | None] | None) -> tuple[At
                 mac=end.MacAddress,
                 aliases=tuple(end.Aliases or end.DNSNames or ()),
             )
-            found += (attachment,)
-    return found
+            result += (attachment,)
+    return result
 
 
-def mounts(found: list[Mount] | None) -> tuple[ContainerMount, ...]:
+def mounts(entries: list[Mount] | None) -> tuple[ContainerMount, ...]:
     """Returns the mounts of a container."""
-    if not found:
+    if not entries:
         return ()
     return tuple(
         ContainerMount(type=m.Type, name=m.Name, source=m.Source, destination=m.Destination, read_only=not m.RW)
-        for m in found
+        for m in entries
     )
 
 
-def _ports(found: list[_Port], share: Callable[[str], str]) -> tuple[PortBinding, ...]:
+def _ports(entries: list[_Port], share: Callable[[str], str]) -> tuple[PortBinding, ...]:
     return tuple(
         PortBinding(container_port=p.PrivatePort, protocol=share(p.Type), host_ip=share(p.IP), host_port=p.PublicPort)
-        for p in found
+        for p in entries
     )
 
 
@@ -176,12 +176,12 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
     for c in _CONTAINERS.decode(data):
         if not c.Id or (c.Labels and HELPER in c.Labels):
             continue
-        told = status(c.Status)
-        health = told.health
+        parsed = status(c.Status)
+        health = parsed.health
         if c.Health is not None:  # since API 1.52
             health = c.Health.Status if c.Health.Status in _HEALTHS else ""
         # At most 15 keywords: Python passes more by way of a dict, which takes a fifth of the whole time.
-        one = Container(
+        container = Container(
             id=c.Id,
             name=container_name(c.Names),
             node_id=node_id,
@@ -189,7 +189,7 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
             image_id=share(c.ImageID),
             command=share(c.Command),
             created=float(c.Created) if c.Created else None,
-            since=now - told.age if told.age is not None else _created_only(c),
+            since=now - parsed.age if parsed.age is not None else _created_only(c),
             state=state(c.State) or "created",
             status=share(c.Status),
             labels=c.Labels or {},
@@ -198,7 +198,7 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
             network_mode=share(c.HostConfig.NetworkMode) if c.HostConfig else "",
             mounts=mounts(c.Mounts) if c.Mounts else (),
         )
-        if health or told.exit_code is not None:
-            one = replace(one, health=health, exit_code=told.exit_code)
-        result.append(one)
+        if health or parsed.exit_code is not None:
+            container = replace(container, health=health, exit_code=parsed.exit_code)
+        result.append(container)
     return result

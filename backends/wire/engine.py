@@ -6,7 +6,7 @@ from typing import Any
 
 from backends.model import EngineInfo, SwarmMembership
 from backends.wire import rfc3339
-from backends.wire.lenient import One, StrList, Wire
+from backends.wire.lenient import ObjectDecoder, StrList, Wire
 
 
 class _Plugins(Wire):
@@ -117,8 +117,8 @@ class _Version(Wire):
     Components: list[_Component] | None = None
 
 
-_INFO = One(_Info)
-_VERSION = One(_Version)
+_INFO = ObjectDecoder(_Info)
+_VERSION = ObjectDecoder(_Version)
 
 
 def _membership(s: _InfoSwarm) -> SwarmMembership:

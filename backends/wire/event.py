@@ -6,7 +6,7 @@ from sys import intern
 
 from backends.model import Event
 from backends.redaction import redacted_text
-from backends.wire.lenient import One, StrMap, Wire
+from backends.wire.lenient import ObjectDecoder, StrMap, Wire
 
 
 class _Actor(Wire):
@@ -23,7 +23,7 @@ class _Event(Wire):
     timeNano: int = 0
 
 
-_EVENT = One(_Event)
+_EVENT = ObjectDecoder(_Event)
 
 
 def _event(e: _Event, node_id: str) -> Event:

@@ -14,7 +14,7 @@ from typing import Any, Generic, TypeVar, Union, get_args, get_origin
 
 import msgspec
 
-from backends.errors import BadAnswer
+from backends.errors import BadResponse
 
 
 class Wire(msgspec.Struct, gc=False):
@@ -28,12 +28,12 @@ StrMap = dict[str, str] | None
 StrList = list[str] | None
 
 
-class _Hopeless(Exception):
+class _Unrepairable(Exception):
     """Error of a value that cannot be made to fit; the caller drops it."""
 
 
-def _malformed(error: Exception) -> BadAnswer:
-    return BadAnswer("The engine's answer is not the JSON that belongs there.", original=str(error))
+def _malformed(error: Exception) -> BadResponse:
+    return BadResponse("The engine's answer is not the JSON that belongs there.", original=str(error))
 
 
 def _loads(data: bytes) -> object:
@@ -45,72 +45,72 @@ def _loads(data: bytes) -> object:
         raise _malformed(error) from error
 
 
-def _mended(value: object, wanted: Any) -> object:
+def _repair(value: object, expected: Any) -> object:
     """Returns ``value`` without the parts that do not fit ``wanted``; raises ``_Hopeless`` where nothing is left."""
     try:
-        msgspec.convert(value, wanted, strict=False)
+        msgspec.convert(value, expected, strict=False)
         return value
     except (msgspec.ValidationError, RecursionError):
         pass
-    origin = get_origin(wanted)
+    origin = get_origin(expected)
     if origin in (Union, types.UnionType):
-        return _mended(value, next(a for a in get_args(wanted) if a is not type(None)))
-    if isinstance(wanted, type) and issubclass(wanted, msgspec.Struct) and isinstance(value, dict):
-        return _mended_fields(value, wanted)
+        return _repair(value, next(a for a in get_args(expected) if a is not type(None)))
+    if isinstance(expected, type) and issubclass(expected, msgspec.Struct) and isinstance(value, dict):
+        return _repair_fields(value, expected)
     if origin is list and isinstance(value, list):
-        return [m for m in (_attempt(v, get_args(wanted)[0]) for v in value) if m is not _NOTHING]
+        return [m for m in (_try_repair(v, get_args(expected)[0]) for v in value) if m is not _NOTHING]
     if origin is dict and isinstance(value, dict):
-        pairs = ((k, _attempt(v, get_args(wanted)[1])) for k, v in value.items())
+        pairs = ((k, _try_repair(v, get_args(expected)[1])) for k, v in value.items())
         return {k: v for k, v in pairs if v is not _NOTHING}
-    if wanted is str and not isinstance(value, list | dict):
+    if expected is str and not isinstance(value, list | dict):
         return "" if value is None else str(value)
-    raise _Hopeless
+    raise _Unrepairable
 
 
 _NOTHING = object()
 
 
-def _attempt(value: object, wanted: Any) -> object:
+def _try_repair(value: object, expected: Any) -> object:
     try:
-        return _mended(value, wanted)
-    except _Hopeless:
+        return _repair(value, expected)
+    except _Unrepairable:
         return _NOTHING
 
 
-def _mended_fields(value: dict[str, object], wanted: type[msgspec.Struct]) -> dict[str, object]:
-    kept = {}
-    for field in msgspec.structs.fields(wanted):
+def _repair_fields(value: dict[str, object], expected: type[msgspec.Struct]) -> dict[str, object]:
+    valid = {}
+    for field in msgspec.structs.fields(expected):
         if field.encode_name in value:
-            part = _attempt(value[field.encode_name], field.type)
+            part = _try_repair(value[field.encode_name], field.type)
             if part is not _NOTHING:
-                kept[field.encode_name] = part
-    return kept
+                valid[field.encode_name] = part
+    return valid
 
 
-def convert(value: object, wanted: type[_W]) -> _W:
+def convert(value: object, expected: type[_W]) -> _W:
     """Converts a decoded JSON value to ``wanted``, leaving odd parts out; raises ``BadAnswer`` if it is no object."""
     try:
-        return msgspec.convert(_mended(value, wanted), wanted, strict=False)
-    except (_Hopeless, msgspec.ValidationError) as error:
+        return msgspec.convert(_repair(value, expected), expected, strict=False)
+    except (_Unrepairable, msgspec.ValidationError) as error:
         raise _malformed(error) from error
 
 
-class One(Generic[_W]):
+class ObjectDecoder(Generic[_W]):
     """Decoder of a single object of ``wanted``."""
 
-    def __init__(self, wanted: type[_W]) -> None:
-        self._wanted = wanted
+    def __init__(self, expected: type[_W]) -> None:
+        self._type = expected
 
     @cached_property
     def _decoder(self) -> msgspec.json.Decoder[_W]:
-        return msgspec.json.Decoder(self._wanted)
+        return msgspec.json.Decoder(self._type)
 
     def decode(self, data: bytes | msgspec.Raw) -> _W:
         """Decodes the object, leaving odd parts out; raises ``BadAnswer`` for anything else."""
         try:
             return self._decoder.decode(data)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            return convert(_loads(bytes(data)), self._wanted)
+            return convert(_loads(bytes(data)), self._type)
 
     def decode_lines(self, data: bytes) -> list[_W]:
         """Decodes one object per line (NDJSON); skips empty lines. Raises ``BadAnswer`` for a malformed line."""
@@ -120,11 +120,11 @@ class One(Generic[_W]):
             return [self.decode(line) for line in data.splitlines() if line.strip()]
 
 
-class Many(Generic[_W]):
+class ListDecoder(Generic[_W]):
     """Decoder of a listing: a JSON array (or ``null``) of ``wanted``."""
 
-    def __init__(self, wanted: type[_W]) -> None:
-        self._one = One(wanted)
+    def __init__(self, expected: type[_W]) -> None:
+        self._item_decoder = ObjectDecoder(expected)
 
     def decode(self, data: bytes) -> Iterator[_W]:
         """Yields all intelligible objects, each decoded when it is needed: so a long listing exists only once in
@@ -134,13 +134,13 @@ class Many(Generic[_W]):
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             loaded = _loads(data)
             if not isinstance(loaded, list):
-                raise BadAnswer(
+                raise BadResponse(
                     "The engine's answer is not the list that belongs there.", original=str(loaded)[:400]
                 ) from None
             parts = [msgspec.Raw(msgspec.json.encode(item)) for item in loaded]
         for part in parts or ():
             try:
-                one = self._one.decode(part)
-            except BadAnswer:
+                decoded = self._item_decoder.decode(part)
+            except BadResponse:
                 continue
-            yield one
+            yield decoded

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.model import Endpoint, Ipam, IpamConfig, Network, Peer
 from backends.wire import rfc3339
-from backends.wire.lenient import Many, One, StrMap, Wire
+from backends.wire.lenient import ListDecoder, ObjectDecoder, StrMap, Wire
 
 
 class _IpamConfig(Wire):
@@ -56,20 +56,20 @@ class _Network(Wire):
     Peers: list[_Peer] | None = None
 
 
-_NETWORKS = Many(_Network)
-_NETWORK = One(_Network)
+_NETWORKS = ListDecoder(_Network)
+_NETWORK = ObjectDecoder(_Network)
 
 
-def _endpoint(key: str, found: _Endpoint, node_id: str) -> Endpoint:
+def _endpoint(key: str, entry: _Endpoint, node_id: str) -> Endpoint:
     # Docker lists a network's load balancer as "lb-NETWORK", and an endpoint without a container as "ep-ID"
     balancer = key.startswith("lb-")
     return Endpoint(
         container_id="" if balancer or key.startswith("ep-") else key,
-        name=key if balancer else found.Name or key,
-        endpoint_id=found.EndpointID,
-        mac=found.MacAddress,
-        ipv4=found.IPv4Address,
-        ipv6=found.IPv6Address,
+        name=key if balancer else entry.Name or key,
+        endpoint_id=entry.EndpointID,
+        mac=entry.MacAddress,
+        ipv4=entry.IPv4Address,
+        ipv6=entry.IPv6Address,
         node_id=node_id,
     )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model import ManagerStatus, Node, Plugin
 from backends.wire import rfc3339
 from backends.wire.common import Version
-from backends.wire.lenient import Many, StrMap, Wire
+from backends.wire.lenient import ListDecoder, StrMap, Wire
 from backends.wire.service_json import LimitsWire, PlatformWire, generic
 
 
@@ -57,7 +57,7 @@ class _Node(Wire):
     ManagerStatus: _Manager | None = None
 
 
-_NODES = Many(_Node)
+_NODES = ListDecoder(_Node)
 
 
 def _address(n: _Node) -> str:
@@ -71,16 +71,16 @@ def _address(n: _Node) -> str:
 
 def _node(n: _Node) -> Node:
     spec = n.Spec or _NodeSpec()
-    what = n.Description or _Description()
-    engine = what.Engine or _Engine()
-    platform = what.Platform or PlatformWire()
-    size = what.Resources or LimitsWire()
+    description = n.Description or _Description()
+    engine = description.Engine or _Engine()
+    platform = description.Platform or PlatformWire()
+    size = description.Resources or LimitsWire()
     status = n.Status or _NodeStatus()
     m = n.ManagerStatus
     return Node(
         id=n.ID,
         version=n.Version.Index if n.Version else 0,
-        hostname=what.Hostname,
+        hostname=description.Hostname,
         role=spec.Role,
         availability=spec.Availability,
         state=status.State,

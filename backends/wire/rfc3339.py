@@ -11,10 +11,10 @@ def parse(text: str | None) -> float | None:
     if not text or text.startswith("0001-01-01"):
         return None
     try:
-        moment = datetime.fromisoformat(text)
-        if moment.tzinfo is None:
-            moment = moment.replace(tzinfo=UTC)
-        return moment.timestamp()
+        parsed = datetime.fromisoformat(text)
+        if parsed.tzinfo is None:
+            parsed = parsed.replace(tzinfo=UTC)
+        return parsed.timestamp()
     except (ValueError, OverflowError, OSError):
         return None
 
@@ -30,5 +30,5 @@ def utc_offset(text: str) -> float:
 
 def render(seconds: float) -> str:
     """Formats a time as Docker does: UTC, with a fraction and ``Z``."""
-    moment = datetime.fromtimestamp(seconds, UTC)
-    return moment.strftime("%Y-%m-%dT%H:%M:%S.") + f"{moment.microsecond:06d}000Z"
+    utc_time = datetime.fromtimestamp(seconds, UTC)
+    return utc_time.strftime("%Y-%m-%dT%H:%M:%S.") + f"{utc_time.microsecond:06d}000Z"

@@ -17,7 +17,7 @@ from backends.model import (
 )
 from backends.wire import rfc3339
 from backends.wire.common import seconds
-from backends.wire.lenient import Many
+from backends.wire.lenient import ListDecoder
 from backends.wire.service_json import (
     ContainerSpec,
     EndpointSpecWire,
@@ -38,7 +38,7 @@ from backends.wire.service_json import (
     generic,
 )
 
-_SERVICES = Many(ServiceWire)
+_SERVICES = ListDecoder(ServiceWire)
 
 
 def image_of(task: TaskTemplate | None) -> str:
@@ -97,10 +97,10 @@ def _restart(policy: RestartPolicyWire | None) -> RestartPolicy:
     )
 
 
-def resources(found: ResourcesWire | None) -> Resources:
+def resources(wire: ResourcesWire | None) -> Resources:
     """Returns limits and reservations."""
-    limits = (found and found.Limits) or LimitsWire()
-    reserved = (found and found.Reservations) or LimitsWire()
+    limits = (wire and wire.Limits) or LimitsWire()
+    reserved = (wire and wire.Reservations) or LimitsWire()
     return Resources(
         limit_cpu=limits.NanoCPUs,
         limit_memory=limits.MemoryBytes,
@@ -149,10 +149,10 @@ def _update(status: UpdateStatusWire | None) -> UpdateStatus | None:
 def _service(s: ServiceWire) -> Service:
     spec = s.Spec or ServiceSpec()
     task = spec.TaskTemplate or TaskTemplate()
-    box = task.ContainerSpec or ContainerSpec()
-    place = task.Placement or PlacementWire()
+    container = task.ContainerSpec or ContainerSpec()
+    placement = task.Placement or PlacementWire()
     endpoint = s.Endpoint or EndpointWire()
-    wanted = spec.EndpointSpec or endpoint.Spec or EndpointSpecWire()
+    endpoint_spec = spec.EndpointSpec or endpoint.Spec or EndpointSpecWire()
     mode, replicas = _mode(spec.Mode)
     counts = s.ServiceStatus
     return Service(
@@ -167,10 +167,10 @@ def _service(s: ServiceWire) -> Service:
         completed=counts.CompletedTasks if counts else 0,
         has_counts=counts is not None,
         labels=spec.Labels or {},
-        container_labels=box.Labels or {},
+        container_labels=container.Labels or {},
         # Only Endpoint has the ports that the engine chose itself; it is empty until a leader has done so
-        ports=_ports(endpoint.Ports or wanted.Ports),
-        endpoint_mode=wanted.Mode or "vip",
+        ports=_ports(endpoint.Ports or endpoint_spec.Ports),
+        endpoint_mode=endpoint_spec.Mode or "vip",
         virtual_ips=tuple(
             VirtualIP(network_id=v.NetworkID, address=v.Addr) for v in endpoint.VirtualIPs or () if v.NetworkID
         ),
@@ -178,30 +178,30 @@ def _service(s: ServiceWire) -> Service:
             ServiceNetwork(target=n.Target, aliases=tuple(n.Aliases or ()))
             for n in task.Networks or spec.Networks or ()
         ),
-        env=tuple(box.Env or ()),
-        command=tuple(box.Command or ()),
-        args=tuple(box.Args or ()),
-        user=box.User,
-        workdir=box.Dir,
-        hostname=box.Hostname,
-        read_only=box.ReadOnly,
-        init=bool(box.Init),
-        cap_add=tuple(box.CapabilityAdd or ()),
-        cap_drop=tuple(box.CapabilityDrop or ()),
-        mounts=tuple(map(_mount, box.Mounts or ())),
-        configs=tuple((c.ConfigName, c.File.Name if c.File else "") for c in box.Configs or ()),
-        secrets=tuple((c.SecretName, c.File.Name if c.File else "") for c in box.Secrets or ()),
-        config_ids=tuple(c.ConfigID for c in box.Configs or ()),
-        secret_ids=tuple(c.SecretID for c in box.Secrets or ()),
-        constraints=tuple(place.Constraints or ()),
-        preferences=tuple(p.Spread.SpreadDescriptor for p in place.Preferences or () if p.Spread),
-        platforms=tuple(f"{p.OS}/{p.Architecture}" for p in place.Platforms or ()),
-        max_per_node=place.MaxReplicas,
+        env=tuple(container.Env or ()),
+        command=tuple(container.Command or ()),
+        args=tuple(container.Args or ()),
+        user=container.User,
+        workdir=container.Dir,
+        hostname=container.Hostname,
+        read_only=container.ReadOnly,
+        init=bool(container.Init),
+        cap_add=tuple(container.CapabilityAdd or ()),
+        cap_drop=tuple(container.CapabilityDrop or ()),
+        mounts=tuple(map(_mount, container.Mounts or ())),
+        configs=tuple((c.ConfigName, c.File.Name if c.File else "") for c in container.Configs or ()),
+        secrets=tuple((c.SecretName, c.File.Name if c.File else "") for c in container.Secrets or ()),
+        config_ids=tuple(c.ConfigID for c in container.Configs or ()),
+        secret_ids=tuple(c.SecretID for c in container.Secrets or ()),
+        constraints=tuple(placement.Constraints or ()),
+        preferences=tuple(p.Spread.SpreadDescriptor for p in placement.Preferences or () if p.Spread),
+        platforms=tuple(f"{p.OS}/{p.Architecture}" for p in placement.Platforms or ()),
+        max_per_node=placement.MaxReplicas,
         resources=resources(task.Resources),
         restart=_restart(task.RestartPolicy),
         update_config=_rollout(spec.UpdateConfig),
         rollback_config=_rollout(spec.RollbackConfig),
-        healthcheck=_health(box.Healthcheck),
+        healthcheck=_health(container.Healthcheck),
         log_driver=task.LogDriver.Name if task.LogDriver else "",
         update=_update(s.UpdateStatus),
         previous_image=image_of(s.PreviousSpec.TaskTemplate) if s.PreviousSpec else "",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from backends.wire.common import Named, Version
+from backends.wire.common import NameOnly, Version
 from backends.wire.lenient import StrList, StrMap, Wire
 
 
@@ -36,7 +36,7 @@ class ConfigRefWire(Wire):
 
     ConfigID: str = ""
     ConfigName: str = ""
-    File: Named | None = None
+    File: NameOnly | None = None
 
 
 class SecretRefWire(Wire):
@@ -44,7 +44,7 @@ class SecretRefWire(Wire):
 
     SecretID: str = ""
     SecretName: str = ""
-    File: Named | None = None
+    File: NameOnly | None = None
 
 
 class HealthcheckWire(Wire):
@@ -102,14 +102,14 @@ class GenericWire(Wire):
     NamedResourceSpec: NamedWire | None = None
 
 
-def generic(found: list[GenericWire] | None) -> tuple[tuple[str, int], ...]:
+def generic(entries: list[GenericWire] | None) -> tuple[tuple[str, int], ...]:
     """Returns (kind, count) of generic resources."""
     counts: dict[str, int] = {}
-    for one in found or ():
-        if one.DiscreteResourceSpec is not None:
-            kind, count = one.DiscreteResourceSpec.Kind, one.DiscreteResourceSpec.Value
-        elif one.NamedResourceSpec is not None:
-            kind, count = one.NamedResourceSpec.Kind, 1
+    for entry in entries or ():
+        if entry.DiscreteResourceSpec is not None:
+            kind, count = entry.DiscreteResourceSpec.Kind, entry.DiscreteResourceSpec.Value
+        elif entry.NamedResourceSpec is not None:
+            kind, count = entry.NamedResourceSpec.Kind, 1
         else:
             continue
         counts[kind] = counts.get(kind, 0) + count
@@ -177,7 +177,7 @@ class TaskTemplate(Wire):
     RestartPolicy: RestartPolicyWire | None = None
     Placement: PlacementWire | None = None
     Networks: list[NetworkTargetWire] | None = None
-    LogDriver: Named | None = None
+    LogDriver: NameOnly | None = None
     ForceUpdate: int = 0
 
 

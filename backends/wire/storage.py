@@ -7,8 +7,8 @@ import base64
 from backends.api import Json
 from backends.model import Config, Image, Secret, Volume
 from backends.wire import rfc3339
-from backends.wire.common import Named, Version
-from backends.wire.lenient import Many, One, StrList, StrMap, Wire
+from backends.wire.common import NameOnly, Version
+from backends.wire.lenient import ListDecoder, ObjectDecoder, StrList, StrMap, Wire
 
 
 class _Usage(Wire):
@@ -44,8 +44,8 @@ class _StoredSpec(Wire):
     Name: str = ""
     Labels: StrMap = None
     Data: str = ""
-    Driver: Named | None = None
-    Templating: Named | None = None
+    Driver: NameOnly | None = None
+    Templating: NameOnly | None = None
 
 
 class _Stored(Wire):
@@ -56,9 +56,9 @@ class _Stored(Wire):
     Spec: _StoredSpec | None = None
 
 
-_VOLUMES = One(_Volumes)
-_IMAGES = Many(_Image)
-_STORED = Many(_Stored)
+_VOLUMES = ObjectDecoder(_Volumes)
+_IMAGES = ListDecoder(_Image)
+_STORED = ListDecoder(_Stored)
 
 
 def volumes(data: bytes, node_id: str) -> list[Volume]:

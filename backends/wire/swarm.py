@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model import Swarm
 from backends.wire import rfc3339
 from backends.wire.common import Version, seconds
-from backends.wire.lenient import One, StrList, Wire
+from backends.wire.lenient import ObjectDecoder, StrList, Wire
 
 
 class _Orchestration(Wire):
@@ -48,7 +48,7 @@ class _Swarm(Wire):
     DataPathPort: int = 0
 
 
-_SWARM = One(_Swarm)
+_SWARM = ObjectDecoder(_Swarm)
 
 
 def _expires(pem: str) -> float | None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from backends.model import Resources, Task, TaskAttachment
 from backends.model.task import ENDED
 from backends.wire import rfc3339
-from backends.wire.common import Named, StringPool, Version
-from backends.wire.lenient import Many, StrList, StrMap, Wire
+from backends.wire.common import NameOnly, StringPool, Version
+from backends.wire.lenient import ListDecoder, StrList, StrMap, Wire
 from backends.wire.service import resources
 from backends.wire.service_json import PluginSpecWire, ResourcesWire
 
@@ -42,7 +42,7 @@ class _TaskSpec(Wire):
 
 class _AttachedNetwork(Wire):
     ID: str = ""
-    Spec: Named | None = None
+    Spec: NameOnly | None = None
 
 
 class _Attachment(Wire):
@@ -66,7 +66,7 @@ class _Task(Wire):
     NetworksAttachments: list[_Attachment] | None = None
 
 
-_TASKS = Many(_Task)
+_TASKS = ListDecoder(_Task)
 _NONE = Resources()
 
 
@@ -84,10 +84,10 @@ def tasks(data: bytes) -> list[Task]:
         if not t.ID:
             continue
         status = t.Status or _TaskStatus()
-        box = status.ContainerStatus
+        container = status.ContainerStatus
         spec = t.Spec
         image = ""
-        container_id = box.ContainerID if box else ""
+        container_id = container.ContainerID if container else ""
         if spec is not None:
             if spec.ContainerSpec is not None:
                 image = spec.ContainerSpec.Image
@@ -109,8 +109,8 @@ def tasks(data: bytes) -> list[Task]:
                 error=share(status.Err),
                 container_id=container_id,
                 # Go's zero may also mean "still running", unless the task is over
-                exit_code=box.ExitCode if box and box.ContainerID and status.State in ENDED else None,
-                pid=box.PID if box else 0,
+                exit_code=container.ExitCode if container and container.ContainerID and status.State in ENDED else None,
+                pid=container.PID if container else 0,
                 image=share(image),
                 networks=_networks(t.NetworksAttachments, pool) if t.NetworksAttachments else (),
                 resources=_resources(spec, shared),
@@ -126,17 +126,17 @@ def tasks(data: bytes) -> list[Task]:
 def _resources(spec: _TaskSpec | None, shared: dict[Resources, Resources]) -> Resources | None:
     if spec is None or spec.Resources is None:
         return _NONE if spec is not None else None
-    found = resources(spec.Resources)
-    return shared.setdefault(found, found)
+    decoded = resources(spec.Resources)
+    return shared.setdefault(decoded, decoded)
 
 
-def _networks(found: list[_Attachment], pool: StringPool) -> tuple[TaskAttachment, ...]:
+def _networks(attachments: list[_Attachment], pool: StringPool) -> tuple[TaskAttachment, ...]:
     return tuple(
         TaskAttachment(
             network_id=pool.text(a.Network.ID),
             network_name=pool.text(a.Network.Spec.Name) if a.Network.Spec else "",
             addresses=tuple(a.Addresses or ()),
         )
-        for a in found
+        for a in attachments
         if a.Network is not None
     )

@@ -18,7 +18,7 @@ from tests.bench.measure import first_containers, ms
 from tests.bench.terminal import TerminalProgram, visible
 from tests.lab.slow_link import RATE, ROUND_TRIP
 from tui.config import Settings, keymap_of
-from tui.frame.hearing import STILL
+from tui.frame.input_guard import IDLE_TIME
 
 _VIEWS = {"containers": b"6", "services": b"3", "networks": b"5", "nodes": b"2"}
 _OTHER_VIEWS = {"Overview": b"1", "tasks": b"4", "stacks": b"7", "topology": b"8", "events": b"9"}
@@ -57,7 +57,7 @@ def effects(count: int) -> None:
             for action, key in _keys(view).items():
                 if action not in times:
                     # Behind a question, keys count only once the keyboard was still.
-                    for back, still in ((b"\x1b", 0.1), (b"\x1b", STILL + 0.1), (tab, 0.1)):
+                    for back, still in ((b"\x1b", 0.1), (b"\x1b", IDLE_TIME + 0.1), (tab, 0.1)):
                         app.send(back)
                         time.sleep(still)
                     app.rest(0.05, 0.6)

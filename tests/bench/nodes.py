@@ -21,7 +21,7 @@ from backends.engine.client import SdkEngine
 from backends.machines import Machines
 from backends.model import Kind
 from backends.ssh.config import SshConfig
-from backends.ssh.resolve import Resolver
+from backends.ssh.resolve import TargetResolver
 from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 from backends.transport.base import transport_for
@@ -64,7 +64,7 @@ async def _client(folder: Path, nodes: int, idle: float) -> None:
     config = SshConfig(home=folder, file=folder / "config")
     mappings = {name(number): NodeMapping(host=address(number)) for number in range(nodes)}
     machines = Machines(mappings=mappings)
-    machines.resolver = Resolver(config, mappings=mappings, environ={})
+    machines.resolver = TargetResolver(config, mappings=mappings, environ={})
     interest = Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}))
     first = SdkEngine(transport_for(EndpointSpec(f"unix://{folder}/0.sock")))
     cluster = SwarmCluster(first, machines=lambda: machines, engine_for=SdkEngine, interest=interest)

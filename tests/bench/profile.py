@@ -29,7 +29,7 @@ PARTS = {
     "listings: plan": "backends.state.feed.agenda:Agenda.next",
     "listings: fold": "backends.state.fold.fold:fold_listing",
     "indices": "backends.state.grouping:Grouping._advance",
-    "health of services": "backends.state.judged:_Services.of",
+    "health of services": "backends.state.evaluation:_Services.of",
     "findings, alarms": "tui.screens.alarms:AlarmWatch.look",
     "figures": "backends.watcher.watchers:Watchers._publish",
     "rows": "tui.tables.model:TableModel.update",

@@ -23,7 +23,7 @@ from unittest import mock
 
 import msgspec
 
-from backends.watcher.reports import ID_LENGTH, Counters, Hello, LoadReport, NodeCounters, Report
+from backends.watcher.reports import ID_LENGTH, ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from tests.bench.terminal import TerminalProgram
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ def _minutes(folder: str) -> memoryview:
 def _churn(scene: Scene) -> Iterator[None]:
     """A minute for each step: ten jobs with a volume come and go, a replica fails, and health is checked; every five
     minutes a service with a network of its own replaces another one. No ID or name comes twice."""
-    from backends.fake import boxes
+    from backends.fake import container_ops
     from backends.fake.make.container import add_container
     from backends.fake.make.network import add_network
     from backends.fake.make.service import spec
@@ -58,33 +58,33 @@ def _churn(scene: Scene) -> Iterator[None]:
     for minute in range(sys.maxsize):
         for job in jobs:
             if job is jobs[0]:
-                world.tell_container(host, job, "oom")
-            boxes.remove(world, host, job, force=True)
-            world.tell(host, "volume", "destroy", job["Id"], driver="local")
+                world.emit_container(host, job, "oom")
+            container_ops.remove(world, host, job, force=True)
+            world.emit(host, "volume", "destroy", job["Id"], driver="local")
         jobs = [add_container(world, host, f"job-{minute}-{n}", f"job:{minute}", state="created") for n in range(10)]
         for job in jobs:
-            world.tell(host, "volume", "create", job["Id"], driver="local")
-            world.tell_container(host, job, "create")
-            boxes.start(world, host, job)
+            world.emit(host, "volume", "create", job["Id"], driver="local")
+            world.emit_container(host, job, "create")
+            container_ops.start(world, host, job)
         if minute % 5 == 0:
             name = f"review-{minute}"
             network = add_network(world, name, f"10.200.{minute % 251}.0/24")
-            world.tell_swarm("network", "create", network, {"name": name})
+            world.emit_swarm("network", "create", network, {"name": name})
             given = spec(f"{name}_app", f"app:{minute}", stack=name, replicas=3, networks=[(network, [])])
             services.append((scene.orchestrator.create(given), network))
         if len(services) > 4:
             service, network = services.popleft()
             scene.orchestrator.remove(service)
             world.schedule.advance(30)
-            world.tell_swarm("network", "remove", network, {"name": world.networks.pop(network)["Name"]})
+            world.emit_swarm("network", "remove", network, {"name": world.networks.pop(network)["Name"]})
         replicas = [box for box in host.containers.values() if "review" in box["Name"] and box["State"]["Running"]]
         for box in replicas[:1]:
-            world.tell_container(host, box, "oom")
-            boxes.die(world, host, box, 137)
-            scene.orchestrator.box_died(box)
+            world.emit_container(host, box, "oom")
+            container_ops.die(world, host, box, 137)
+            scene.orchestrator.on_container_exit(box)
         for box in staying:
             for action in ("exec_create: check", "exec_start: check", "exec_die"):
-                world.tell_container(host, box, action, execID=f"{minute}{box['Id']}")
+                world.emit_container(host, box, action, execID=f"{minute}{box['Id']}")
         world.schedule.advance(60)
         yield
 
@@ -122,10 +122,10 @@ class _Figures:
         if self._known is not None:
             await asyncio.sleep(2)
         at, boxes = time.monotonic(), self._cluster.snapshot.containers.values()
-        now = {box.id[:ID_LENGTH]: Counters(int(at * 1e7), int(at)) for box in boxes if box.state == "running"}
+        now = {box.id[:ID_LENGTH]: ContainerCounters(int(at * 1e7), int(at)) for box in boxes if box.state == "running"}
         gone = tuple((self._known or set()) - now.keys())
         load = LoadReport(at, 60.0 * _JUMP, 0.1, NodeCounters(at, 4, 1 << 33, 1 << 32), now, gone)
-        report = Report(hello=Hello("python") if self._known is None else None, load=load)
+        report = WatcherMessage(hello=Hello("python") if self._known is None else None, load=load)
         self._known = set(now)
         return msgspec.json.encode(report) + b"\n"
 
@@ -179,7 +179,7 @@ async def _day(folder: str, hours: int) -> str:
     Path(folder, "minutes").write_bytes(bytes(16))
     minutes, census = _minutes(folder), Path(folder, "census")
     scene = open_scene("synthetic", clock=lambda: time.time() + 60 * minutes[1], count=_STAYING)
-    scene.life.clear()
+    scene.background.clear()
     events: Counter[str] = Counter()
     scene.world.hosts[scene.host].bus.taps.append(lambda event: events.update([f"{event['Type']} {event['Action']}"]))
     churn, sizes, counts = _churn(scene), [], []

@@ -30,7 +30,7 @@ from backends.fake.server import FakeServer
 from backends.fake.world import World
 from backends.ssh import library
 from backends.watcher.program import TITLE
-from backends.watcher.reports import ID_LENGTH, Counters, Hello, LoadReport, NodeCounters, Report
+from backends.watcher.reports import ID_LENGTH, ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from tests.bench.terminal import TerminalProgram
 
 with warnings.catch_warnings(action="ignore"):  # of key types that it still knows
@@ -82,13 +82,13 @@ class _Server(asyncssh.SSHServer):
 async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> None:
     """The program that reads a node's kernel: every container did something since the last round."""
 
-    def write(report: Report) -> None:
+    def write(report: WatcherMessage) -> None:
         process.stdout.write(msgspec.json.encode(report) + b"\n")
 
     if process.command is None or TITLE not in process.command:
         process.exit(127)
         return
-    write(Report(hello=Hello("python")))
+    write(WatcherMessage(hello=Hello("python")))
     chance, cpu = random.Random(ids[0]), dict.fromkeys(ids, 10**12)
     await asyncio.sleep(chance.random() * EVERY)
     while not process.stdin.at_eof():
@@ -96,12 +96,13 @@ async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> N
             cpu[id] += int(chance.paretovariate(1.2) * 10**7)
         node = NodeCounters(sum(cpu.values()) / 1e9, 16, 64 << 30, 20 << 30, 98 << 30, 37 << 30)
         changed = {
-            id: Counters(one, one >> 14, 1 << 30, 0.0, one >> 4, one >> 5, one >> 6, 0, 3) for id, one in cpu.items()
+            id: ContainerCounters(one, one >> 14, 1 << 30, 0.0, one >> 4, one >> 5, one >> 6, 0, 3)
+            for id, one in cpu.items()
         }
         if process.get_extra_info("username") == "quiet":
             process.stdout.write(b"\n")
         else:
-            write(Report(load=LoadReport(time.monotonic(), EVERY, 0.4, node, changed)))
+            write(WatcherMessage(load=LoadReport(time.monotonic(), EVERY, 0.4, node, changed)))
         await asyncio.sleep(EVERY)
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from backends.api import Interest
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.plan import Plan, plan
 from backends.change.predict.effects import Danger
@@ -20,7 +20,7 @@ from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.run.watch import watch_all, watches
-from backends.change.service.convergence import Convergence, Progress, Watch
+from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
@@ -30,7 +30,7 @@ from backends.model import Kind
 from backends.transport.base import transport_for
 
 KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER})
-AROUND = Surroundings(environ={})
+AROUND = CommandEnvironment(environ={})
 
 
 class Hurried:
@@ -63,7 +63,7 @@ class Bench:
         """The plan of a line."""
         request = parse_line(line)
         assert isinstance(request, Request), request
-        found = await plan(request, self.cluster.snapshot, self.engine, around=AROUND)
+        found = await plan(request, self.cluster.snapshot, self.engine, env=AROUND)
         assert isinstance(found, Plan), found
         return found
 
@@ -122,7 +122,7 @@ async def test_a_service_created_by_a_pasted_line_converges(bench: Bench) -> Non
     # WHEN the seed's line is done and watched
     standing = await bench.to_end("sudo docker service create --name seed1 --network seednet -p 8101:80 hshar/webapp")
     # THEN it runs, as it was asked for
-    assert standing.progress is Progress.CONVERGED
+    assert standing.progress is ConvergenceState.CONVERGED
     assert standing.running == standing.wanted == 1
     spec = bench.spec("seed1")
     assert spec["EndpointSpec"]["Ports"][0]["PublishedPort"] == 8101
@@ -142,7 +142,7 @@ async def test_a_label_restarts_nothing(bench: Bench) -> None:
     assert (await bench.plan("docker service update --label-add a=b webapp1")).danger is Danger.NONE
     standing = await bench.to_end("docker service update --label-add a=b webapp1")
     # THEN the same tasks run
-    assert standing.progress is Progress.CONVERGED
+    assert standing.progress is ConvergenceState.CONVERGED
     assert running() == before
     assert bench.spec("webapp1")["Labels"]["a"] == "b"
 
@@ -152,20 +152,20 @@ async def test_scaling_is_watched_both_ways(bench: Bench) -> None:
     up = await bench.to_end("docker service scale webapp1=5")
     down = await bench.to_end("docker service scale webapp1=2")
     # THEN both converge at their number
-    assert (up.progress, up.running) == (Progress.CONVERGED, 5)
-    assert (down.progress, down.running) == (Progress.CONVERGED, 2)
+    assert (up.progress, up.running) == (ConvergenceState.CONVERGED, 5)
+    assert (down.progress, down.running) == (ConvergenceState.CONVERGED, 2)
 
 
 async def test_a_rollout_that_fails_is_seen_with_its_error_and_rolled_back(bench: Bench) -> None:
     # WHEN a service is updated to an image that nobody has
     standing = await bench.to_end("docker service update --image nosuch/image:9 --no-resolve-image webapp1")
     # THEN it paused, and the task's error is told whole
-    assert standing.progress is Progress.PAUSED
-    assert "nosuch/image:9" in standing.sentence
+    assert standing.progress is ConvergenceState.PAUSED
+    assert "nosuch/image:9" in standing.message
     # WHEN it is rolled back
     standing = await bench.to_end("docker service rollback webapp1")
     # THEN what ran before runs again
-    assert standing.progress is Progress.CONVERGED
+    assert standing.progress is ConvergenceState.CONVERGED
     assert "nosuch" not in bench.spec("webapp1")["TaskTemplate"]["ContainerSpec"]["Image"]
 
 
@@ -174,7 +174,7 @@ async def test_a_rollback_by_the_engine_is_a_failure(bench: Bench) -> None:
     line = "docker service update --image nosuch/image:9 --no-resolve-image --update-failure-action rollback webapp1"
     standing = await bench.to_end(line)
     # THEN the change is not there
-    assert standing.progress is Progress.ROLLED_BACK
+    assert standing.progress is ConvergenceState.ROLLED_BACK
 
 
 async def test_a_change_by_somebody_else_is_put_beside_ours(bench: Bench) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.plan import compile_request
 from backends.change.request import Request
@@ -26,7 +26,7 @@ from tests.lab.sample import NETWORK
 from tests.unit.change.support import MADE, unordered
 
 pytestmark = pytest.mark.lab
-AROUND = Surroundings(environ={"FROM_ENV": "yes"})
+AROUND = CommandEnvironment(environ={"FROM_ENV": "yes"})
 #: Lines that create a service; no task is started.
 LINES = (
     "",

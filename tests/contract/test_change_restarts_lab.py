@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.plan import compile_request
+from backends.change.plan_summary import Effect
 from backends.change.request import Request
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
-from backends.change.service.changes import changes, restarts
+from backends.change.service.changes import changes, strongest_effect
 from backends.change.steps import Compiled
-from backends.change.story import Effect
 from backends.engine.client import SdkEngine
 from tests.contract.conftest import connectable
 from tests.lab.images import BOX, BOX_NEXT
@@ -26,7 +26,7 @@ from tests.lab.lab import Lab
 from tests.lab.sample import NETWORK
 
 pytestmark = pytest.mark.lab
-_AROUND = Surroundings(environ={}, read_input=lambda: b"content")
+_AROUND = CommandEnvironment(environ={}, read_input=lambda: b"content")
 #: Flags that each service is created with before it is changed.
 _BASE = (
     "--label tier=front --env A=1 --container-label build=7 --host db:10.0.0.7 --dns 10.0.0.53 --group 44 "
@@ -151,7 +151,7 @@ async def test_the_table_of_restarts_is_what_the_swarm_does(engine: SdkEngine) -
         (target,) = compiled.targets
         assert isinstance(target.before, dict)
         assert isinstance(target.after, dict)
-        assert restarts(changes(target.before, target.after)) is effect, flags
+        assert strongest_effect(changes(target.before, target.after)) is effect, flags
     # and those tasks are replaced, and no others
     gone = [i for i, (_, _, kept) in enumerate(EDITS) if not kept]
     after = await _until(engine, lambda tasks: not any(set(before[i]) & set(tasks[i]) for i in gone), "were replaced")

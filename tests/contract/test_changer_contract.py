@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 
 from backends.api import Interest
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
-from backends.change.cli.surroundings import Surroundings
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.batch import Batch, prepare_all
@@ -25,7 +25,7 @@ from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Ending, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult
-from backends.change.run.watch import Goal, wanted
+from backends.change.run.watch import Goal, interest_for
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
@@ -35,7 +35,7 @@ from backends.fake import FakeServer, ThreadedFakeServer
 from backends.model import EMPTY, Key, Kind, Snapshot
 from backends.transport.base import transport_for
 
-AROUND = Surroundings(environ={})
+AROUND = CommandEnvironment(environ={})
 SERVICES = frozenset({Kind.NODE, Kind.SERVICE})
 
 
@@ -80,16 +80,16 @@ class Desk:
     async def asked(self, line: str) -> Prepared | tuple[FlagError, ...]:
         request = parse_line(line)
         assert isinstance(request, Request), request
-        return await self.changer.prepare(request, AROUND, meant=())
+        return await self.changer.prepare(request, AROUND, expected=())
 
     async def do(self, line: str) -> tuple[ChangeResult, list[str]]:
         heard: list[str] = []
 
         def taken(_: Outcome, goals: tuple[Goal, ...]) -> None:
-            self.cluster.watch(wanted(goals))
+            self.cluster.watch(interest_for(goals))
 
         async with asyncio.timeout(90):
-            return await self.changer.apply(await self.prepare(line), heard.append, taken=taken), heard
+            return await self.changer.apply(await self.prepare(line), heard.append, on_accepted=taken), heard
 
     def spec(self, name: str) -> dict[str, Any]:
         found: dict[str, Any] = self.server.world.find("service", name)["Spec"]
@@ -124,8 +124,8 @@ async def test_a_plan_stands_on_what_is_read_anew(desk: Desk) -> None:
     # THEN it knows what moves, what stays behind, and what room there is
     drain = found.plan.drain
     assert drain is not None
-    assert drain.known
-    assert any(moved.data for moved in drain.moved)
+    assert drain.tasks_listed
+    assert any(moved.leaves_data for moved in drain.moved)
     assert drain.memory > 0
     assert {"quorum", "memory", "addresses", "undo"} <= {word for word, _ in found.plan.facts}
     # and what the session shows is not touched by that
@@ -155,7 +155,7 @@ async def test_a_change_is_followed_to_its_end_and_written_down(desk: Desk) -> N
     end, heard = await desk.do("docker service scale webapp1=5")
     # THEN it has converged, and what was said on the way ends with all running
     assert (end.ending, end.outcome.state) == (Ending.DONE, OutcomeState.DONE)
-    assert end.sentence.startswith("webapp1 scaled from 3 to 5 in ")
+    assert end.message.startswith("webapp1 scaled from 3 to 5 in ")
     assert heard[-1].startswith("5 of 5 running")
     # and the journal has it before, when it was taken, and at its end
     rows = [json.loads(row) for row in desk.path.read_text().splitlines()]
@@ -174,17 +174,17 @@ async def test_what_the_managers_had_not_agreed_on_is_not_known_until_they_do(de
     desk.server.faults.set(f"/services/{service}/update", "undecided", times=1)
     prepared = await desk.prepare("docker service scale webapp1=4")
     # WHEN the engine answers that there is no leader any more
-    outcome = await desk.changer.take(prepared)
+    outcome = await desk.changer.submit(prepared)
     # THEN that is no refusal, neither here nor in the journal
     assert (outcome.state, desk.changer.journal.tail()[-1].outcome) == (OutcomeState.UNKNOWN, Ending.UNKNOWN)
-    assert "lost their leader" in outcome.sentence
+    assert "lost their leader" in outcome.message
     # and when the majority is back and does it, it is found done, and was sent once
     desk.server.world.quorum = True
-    end = await desk.changer.look_again(
-        prepared, outcome, lambda _: None, taken=lambda _, goals: desk.cluster.watch(wanted(goals))
+    end = await desk.changer.recheck(
+        prepared, outcome, lambda _: None, on_accepted=lambda _, goals: desk.cluster.watch(interest_for(goals))
     )
     assert end is not None
-    assert end.good
+    assert end.ok
     assert desk.changer.journal.tail()[-1].outcome == Ending.DONE
     assert desk.server.counters.requests["/services/{id}/update"] == 1
 
@@ -194,7 +194,7 @@ async def test_old_tasks_are_not_taken_for_new_ones(desk: Desk) -> None:
     end, _ = await desk.do("docker service update --image nosuch/image:9 --no-resolve-image webapp1")
     # THEN that is a failure, with the engine's reason
     assert end.ending is Ending.FAILING
-    assert "nosuch/image:9" in end.sentence
+    assert "nosuch/image:9" in end.message
     assert desk.changer.journal.tail()[-1].outcome == Ending.FAILING
 
 
@@ -202,7 +202,7 @@ async def test_a_drained_node_is_waited_for_until_it_is_empty(desk: Desk) -> Non
     # WHEN a node is drained
     end, _ = await desk.do("docker node update --availability drain worker-2")
     # THEN nothing of it runs any more
-    assert end.sentence.startswith("worker-2 drained in ")
+    assert end.message.startswith("worker-2 drained in ")
     node = desk.server.world.find("node", "worker-2")
     left = [
         task
@@ -216,7 +216,7 @@ async def test_what_is_sent_detached_is_not_waited_for(desk: Desk) -> None:
     # WHEN a service is created with -d and a secret
     end, heard = await desk.do("docker service create -d --name quick -e API_TOKEN=hush nginx:1.27")
     # THEN it is done at once, and the secret is nowhere written
-    assert (end.ending, end.sentence, heard) == (Ending.DONE, "quick created", [])
+    assert (end.ending, end.message, heard) == (Ending.DONE, "quick created", [])
     assert "hush" not in desk.path.read_text()
     assert desk.spec("quick")["TaskTemplate"]["ContainerSpec"]["Env"] == ["API_TOKEN=hush"]
 
@@ -226,7 +226,7 @@ async def test_what_somebody_else_changed_is_sent_together_after_it_was_seen(des
     mine = await desk.prepare("docker service update --label-add mine=1 webapp1")
     await desk.do("docker service update --label-add theirs=2 webapp1")
     # WHEN it is sent
-    outcome = await desk.changer.take(mine)
+    outcome = await desk.changer.submit(mine)
     # THEN nothing was sent over it, and the journal says so
     assert outcome.state is OutcomeState.CONFLICT
     assert desk.changer.journal.tail()[-1].outcome == Ending.CONFLICT
@@ -235,21 +235,21 @@ async def test_what_somebody_else_changed_is_sent_together_after_it_was_seen(des
     both = await desk.changer.prepare_merged(outcome.retry)
     # THEN the plan tells what comes to theirs
     assert [value.what for value in both.plan.values] == ["label mine"]
-    assert (await desk.changer.take(both)).state is OutcomeState.DONE
+    assert (await desk.changer.submit(both)).state is OutcomeState.DONE
     assert desk.spec("webapp1")["Labels"].items() >= {"mine": "1", "theirs": "2"}.items()
 
 
 async def test_a_conflict_among_several_services_offers_no_retry_of_one(desk: Desk) -> None:
     prepared = await desk.prepare("docker service scale -d webapp1=4 mysql=2")
     await desk.do("docker service update -d --label-add x=1 webapp1")
-    outcome = await desk.changer.take(prepared)
+    outcome = await desk.changer.submit(prepared)
     assert (outcome.state, outcome.retry) == (OutcomeState.CONFLICT, None)
 
 
 async def test_force_does_not_remove_what_was_missing_in_the_plan(desk: Desk) -> None:
     prepared = await desk.prepare("docker rm -f later")
     await desk.do("docker run -d --name later nginx:1.27")
-    assert (await desk.changer.take(prepared)).state is OutcomeState.DONE
+    assert (await desk.changer.submit(prepared)).state is OutcomeState.DONE
     assert "later" in {container.name for container in await desk.cluster.engine.list(Kind.CONTAINER)}
 
 
@@ -259,14 +259,14 @@ async def test_a_read_only_session_refuses_what_changes_something(desk: Desk) ->
     found = await desk.prepare("docker service rm webapp1")
     # WHEN it tries, THEN nothing is sent
     with pytest.raises(ReadOnly):
-        await desk.changer.take(found)
+        await desk.changer.submit(found)
     assert desk.spec("webapp1")
 
 
 async def test_what_cannot_work_is_not_sent(desk: Desk) -> None:
     # GIVEN a port that is taken, as found by our own checks
     found = await desk.prepare("docker service create --name p2 -p 8001:80 nginx")
-    outcome = await desk.changer.take(found)
+    outcome = await desk.changer.submit(found)
     # THEN it is refused here, at its flag
     assert outcome.state is OutcomeState.REFUSED
     assert outcome.finding is not None
@@ -280,7 +280,7 @@ async def test_what_cannot_work_is_not_sent(desk: Desk) -> None:
 async def test_a_service_without_a_name_is_taken_back_by_its_id(desk: Desk) -> None:
     # WHEN a service is created without a name
     end, _ = await desk.do("docker service create nginx:1.27")
-    assert end.good, end
+    assert end.ok, end
     # THEN the journal can take it back
     assert desk.changer.journal.tail()[-1].undo == f"docker service rm {end.outcome.ids[0]}"
 
@@ -304,11 +304,11 @@ async def test_what_was_made_anew_since_its_plan_is_left_alone(desk: Desk, line:
     new = await made_anew(desk, "webapp1")
     before = dict(desk.server.world.find("service", new)["Version"])
     # WHEN it is confirmed
-    outcome = await desk.changer.take(found)
+    outcome = await desk.changer.submit(found)
     # THEN the new service is as it was, and the sentence says why
     assert outcome.state is OutcomeState.REFUSED
-    assert outcome.sentence.startswith("webapp1 was removed ")
-    assert outcome.sentence.endswith("meanwhile; nothing was sent.")
+    assert outcome.message.startswith("webapp1 was removed ")
+    assert outcome.message.endswith("meanwhile; nothing was sent.")
     assert desk.server.world.find("service", "webapp1")["ID"] == new
     assert desk.server.world.find("service", new)["Version"] == before
 
@@ -318,15 +318,15 @@ async def test_a_name_that_means_another_object_than_was_meant_is_refused(desk: 
     request = parse_line("docker service rm webapp1")
     assert isinstance(request, Request)
     meant = {Key(Kind.SERVICE, str(desk.server.world.find("service", "webapp1")["ID"]))}
-    assert isinstance(await desk.changer.prepare(request, AROUND, meant=meant), Prepared)
+    assert isinstance(await desk.changer.prepare(request, AROUND, expected=meant), Prepared)
     # WHEN it is made anew, THEN there is no plan
     await made_anew(desk, "webapp1")
-    (error,) = await desk.changer.prepare(request, AROUND, meant=meant)  # type: ignore[misc]
-    assert error.sentence == "webapp1 was removed and created again meanwhile; nothing was sent."
+    (error,) = await desk.changer.prepare(request, AROUND, expected=meant)  # type: ignore[misc]
+    assert error.message == "webapp1 was removed and created again meanwhile; nothing was sent."
     # WHEN it is gone, THEN neither
     await desk.cluster.engine.call("DELETE", "/services/webapp1")
-    (error,) = await desk.changer.prepare(request, AROUND, meant=meant)  # type: ignore[misc]
-    assert error.sentence == "webapp1 was removed meanwhile; nothing was sent."
+    (error,) = await desk.changer.prepare(request, AROUND, expected=meant)  # type: ignore[misc]
+    assert error.message == "webapp1 was removed meanwhile; nothing was sent."
 
 
 async def test_of_several_the_others_are_done_and_the_one_that_is_gone_is_named(desk: Desk) -> None:
@@ -334,8 +334,8 @@ async def test_of_several_the_others_are_done_and_the_one_that_is_gone_is_named(
     found = await desk.prepare("docker service rm webapp1 mysql")
     new = await made_anew(desk, "webapp1")
     # WHEN it is confirmed, THEN only the other one goes
-    outcome = await desk.changer.take(found)
-    assert outcome.sentence.startswith("1 of 2 done; then: webapp1 was removed ")
+    outcome = await desk.changer.submit(found)
+    assert outcome.message.startswith("1 of 2 done; then: webapp1 was removed ")
     names = {one["Spec"]["Name"]: one["ID"] for one in desk.server.world.services.values()}
     assert names["webapp1"] == new
     assert "mysql" not in names
@@ -345,12 +345,14 @@ async def test_several_changes_are_one_plan_and_end_with_the_first_that_fails(de
     # GIVEN three updates, of which the second one's object is made anew
     names = ("shop_api", "webapp1", "mysql")
     requests = [parse_line(f"docker service update --label-add a=1 {name}") for name in names]
-    batch = await prepare_all(desk.changer, [request for request in requests if isinstance(request, Request)], meant=())
+    batch = await prepare_all(
+        desk.changer, [request for request in requests if isinstance(request, Request)], expected=()
+    )
     assert isinstance(batch, Batch)
     # THEN one plan tells of all, and what a failure does
     assert batch.whole.plan.title == "Update 3 services"
-    assert "after a failure the rest is not changed" in batch.whole.plan.sentence
-    assert batch.whole.plan.shown.count(" && ") == 2
+    assert "after a failure the rest is not changed" in batch.whole.plan.message
+    assert batch.whole.plan.redacted_command.count(" && ") == 2
     assert len(batch.whole.keys) == 3
     await made_anew(desk, "webapp1")
     # WHEN they are done
@@ -358,8 +360,8 @@ async def test_several_changes_are_one_plan_and_end_with_the_first_that_fails(de
     async with asyncio.timeout(60):
         ends = await batch.apply(heard.append)
     # THEN there is a result for each, and the third was not begun
-    assert [end.good for end in ends] == [True, False]
-    told = batch.told(ends)
+    assert [end.ok for end in ends] == [True, False]
+    told = batch.summarize(ends)
     assert told.startswith("shop_api updated")
     assert "webapp1 was removed " in told
     assert told.endswith("mysql was not changed.")
@@ -380,7 +382,7 @@ async def test_a_container_is_connected_by_its_id(desk: Desk) -> None:
     assert Key(Kind.CONTAINER, old["Id"]) in found.keys
     old["Name"] = "/another"
     # WHEN it is confirmed, THEN the one that was planned for is connected, whatever it is called
-    assert (await desk.changer.take(found)).state is OutcomeState.DONE
+    assert (await desk.changer.submit(found)).state is OutcomeState.DONE
     assert "plain" in old["NetworkSettings"]["Networks"]
 
 

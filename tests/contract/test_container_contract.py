@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
@@ -18,14 +18,14 @@ from backends.transport.base import transport_for
 
 
 def _request(line: str) -> Request:
-    found = parse_line(line, Surroundings(environ={}))
+    found = parse_line(line, CommandEnvironment(environ={}))
     assert isinstance(found, Request), found
     return found
 
 
 async def _done(changer: Changer, line: str) -> tuple[ChangeResult, Prepared]:
-    at = await changer.at(_request(line))
-    prepared = await at.prepare(_request(line), meant=())
+    at = await changer.for_request(_request(line))
+    prepared = await at.prepare(_request(line), expected=())
     assert isinstance(prepared, Prepared), prepared
     return await at.apply(prepared, lambda _: None), prepared
 
@@ -61,12 +61,12 @@ async def test_each_change_is_done_and_undone() -> None:
             assert not waiting.done()
             await _done(changer, "docker kill tools")
             end, _ = await waiting
-            assert end.outcome.shown == {"tools": "137"}
+            assert end.outcome.output == {"tools": "137"}
             # WHEN it is removed THEN it is gone, and a second try says so before anything is sent
             end, _ = await _done(changer, "docker rm tools")
             assert end.ending is Ending.DONE
-            again = await changer.prepare(_request("docker rm tools"), meant=())
+            again = await changer.prepare(_request("docker rm tools"), expected=())
             assert isinstance(again, Prepared)
-            assert again.plan.errors[0].sentence == "No such container: tools"
+            assert again.plan.errors[0].message == "No such container: tools"
         finally:
             await cluster.aclose()

@@ -18,7 +18,7 @@ from backends.errors import BackendError, Conflict
 from backends.files.copying import copy_in
 from backends.files.editing import read_content, read_for_editing, write_content
 from backends.files.folder import list_folder
-from backends.files.tree import Progress
+from backends.files.tree import CopyProgress
 from backends.files.writing import Overwrite
 from backends.model import Container, Kind
 from tests.contract.conftest import connectable
@@ -62,7 +62,10 @@ class Bench:
     async def cp(self, *words: str, yes: bool = False) -> None:
         given = Arguments("cp", follow_link="-L" in words, archive="-a" in words, yes=yes)
         assert (
-            await cp.run(ConnectedCluster(self.cluster, "lab", False, demo=True), replace(given, words=words[-2:])) == 0
+            await cp.run(
+                ConnectedCluster(self.cluster, "lab", False, demo=True), replace(given, positionals=words[-2:])
+            )
+            == 0
         )
 
 
@@ -218,9 +221,9 @@ async def test_a_changed_owner_or_mode_is_reported(
     questions: list[str] = []
 
     async def confirm(overwrite: Overwrite) -> None:
-        questions.extend(overwrite.sentences(name)[1:])
+        questions.extend(overwrite.messages(name)[1:])
 
-    progress = Progress()
+    progress = CopyProgress()
     await copy_in(bench.cluster, bench.container(name), f"{tmp_path}/.", "/data/modes", progress, confirm)
     assert questions == ["/data/modes/1 will have owner 0:0 (was 7:8) and mode 0644 (was 0600)."]
     assert progress.warning == questions[0].replace("will have", "now has")
@@ -277,7 +280,7 @@ async def test_a_mounted_file_is_written_in_place_after_a_yes_and_restored(
     async def agree(_: object) -> None:
         pass
 
-    progress = Progress()
+    progress = CopyProgress()
     task = asyncio.create_task(
         copy_in(bench.cluster, bench.container("mounted"), str(source), "/etc/app.conf", progress, agree)
     )

@@ -9,8 +9,8 @@ import pytest
 
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
-from backends.errors import ApiError, BackendError, BadAnswer, Disconnected, NoQuorum, NotManager, TimedOut
-from backends.fake.faults import Trouble
+from backends.errors import ApiError, BackendError, BadResponse, Disconnected, NoQuorum, NotManager, TimedOut
+from backends.fake.faults import FaultKind
 from backends.fake.server import FakeServer
 from backends.model import Kind
 from tests.contract.conftest import connectable
@@ -37,13 +37,13 @@ async def engine(server: FakeServer) -> AsyncIterator[SdkEngine]:
     [
         ("hang", TimedOut),
         ("error", ApiError),
-        ("malformed", BadAnswer),
+        ("malformed", BadResponse),
         ("cut", Disconnected),
         ("refuse", Disconnected),
     ],
 )
 async def test_trouble_with_a_listing_has_a_name_and_passes(
-    server: FakeServer, engine: SdkEngine, trouble: Trouble, kind: type[BackendError]
+    server: FakeServer, engine: SdkEngine, trouble: FaultKind, kind: type[BackendError]
 ) -> None:
     # GIVEN an engine in trouble
     server.faults.set("/containers/json", trouble)
@@ -61,7 +61,7 @@ async def test_trouble_with_a_listing_has_a_name_and_passes(
     ("trouble", "kind"), [("hang", TimedOut), ("error", ApiError), ("cut", Disconnected), ("refuse", Disconnected)]
 )
 async def test_trouble_with_the_events(
-    server: FakeServer, engine: SdkEngine, trouble: Trouble, kind: type[BackendError]
+    server: FakeServer, engine: SdkEngine, trouble: FaultKind, kind: type[BackendError]
 ) -> None:
     server.faults.set("/events", trouble)
     with pytest.raises(kind):

@@ -99,7 +99,7 @@ async def test_a_node_that_was_lost_is_missing_with_its_reason(swarm: Swarm, cap
 
 async def test_a_command_runs_on_the_node_that_has_the_service(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
     # WHEN a service that runs on a worker is entered by its name
-    wanted = Arguments("exec", target="mysql", words=("sh", "-c", "hostname; exit 6"), timeout=60.0)
+    wanted = Arguments("exec", target="mysql", positionals=("sh", "-c", "hostname; exit 6"), timeout=60.0)
     code = await exec.run(swarm.cluster, wanted)
     # THEN its container there answered
     container = next(c for c in swarm.cluster.snapshot.containers.values() if c.service_name == "mysql")
@@ -108,7 +108,7 @@ async def test_a_command_runs_on_the_node_that_has_the_service(swarm: Swarm, cap
 
 
 async def test_a_task_is_called_by_its_name(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
-    wanted = Arguments("exec", target="mysql.1", words=("hostname",), timeout=60.0)
+    wanted = Arguments("exec", target="mysql.1", positionals=("hostname",), timeout=60.0)
     assert await exec.run(swarm.cluster, wanted) == 0
 
 
@@ -118,7 +118,7 @@ async def test_a_name_that_several_nodes_have_needs_the_node(swarm: Swarm, capfd
     here = next(box for box in manager.containers.values() if box["Name"] == "/registry-cache")
     there = next(box for box in worker.containers.values() if box["State"]["Running"])
     there["Name"] = here["Name"]
-    wanted = Arguments("exec", target="registry-cache", words=("hostname",), timeout=60.0)
+    wanted = Arguments("exec", target="registry-cache", positionals=("hostname",), timeout=60.0)
     # WHEN it is entered by name, THEN both are named
     with pytest.raises(UsageError) as several:
         await exec.run(swarm.cluster, wanted)
@@ -159,7 +159,7 @@ async def test_events_of_a_node_whose_clock_is_off_stand_where_they_belong(
     world = swarm.servers["manager-1"].world
     for number, name in enumerate(("manager-1", "worker-1") * 4):
         box = next(iter(hosts[name].containers.values()))
-        world.tell_container(hosts[name], box, f"exec_create: step {number}")
+        world.emit_container(hosts[name], box, f"exec_create: step {number}")
         await until(lambda n=number: any(f"step {n}" in e.action for e in swarm.cluster.events.tail(99)), "it")  # type: ignore[misc]
         await asyncio.sleep(error)
     # THEN they are told in turn, by our clock, with the engine's own stamp beside it

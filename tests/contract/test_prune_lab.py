@@ -18,7 +18,7 @@ from urllib.parse import quote, unquote, urlencode
 import pytest
 
 from backends.api import Interest
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.image.removal import image_removal
 from backends.change.line import parse_line
 from backends.change.request import Request
@@ -26,7 +26,7 @@ from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
 from backends.cluster import EngineCluster
-from backends.disk_usage import ask_all
+from backends.disk_usage import query_all
 from tests.contract.conftest import connectable
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
@@ -128,8 +128,8 @@ class Bench:
         """``None`` where it is refused."""
         request = parse_line(f"docker {line}")
         assert isinstance(request, Request), request
-        around = Surroundings(environ={"DOCKER_CONFIG": str(self.config)})
-        prepared = await self.changer.prepare(request, around, meant=())
+        around = CommandEnvironment(environ={"DOCKER_CONFIG": str(self.config)})
+        prepared = await self.changer.prepare(request, around, expected=())
         return prepared if isinstance(prepared, Prepared) else None
 
     def docker(self, line: str) -> bool:
@@ -183,7 +183,7 @@ async def test_a_prune_removes_nothing_that_docker_keeps(bench: Bench, noun: str
         if noun == "image":
             removal = image_removal(
                 [unquote(path.partition("?")[0].removeprefix("/images/")) for path in paths],
-                prepared.known,
+                prepared.snapshot,
                 prune_parents=not any("noprune" in path for path in paths),
             )
             planned |= {*removal.untagged, *(image.image_id for image in removal.deleted)}
@@ -208,12 +208,12 @@ async def test_rmi_does_what_is_predicted(bench: Bench) -> None:
         prepared = await bench.prepare(line)
         assert prepared is not None
         removal = image_removal(
-            references, prepared.known, force=flags == "--force", prune_parents=flags != "--no-prune"
+            references, prepared.snapshot, force=flags == "--force", prune_parents=flags != "--no-prune"
         )
         # WHEN it is sent, whatever the plan says THEN exactly that happens
-        outcome = await bench.changer.take(prepared, override=True)
+        outcome = await bench.changer.submit(prepared, override=True)
         assert before - bench.inventory("image") == {*removal.untagged, *(i.image_id for i in removal.deleted)}, line
-        assert (outcome.state is OutcomeState.REFUSED) == bool(removal.refused), (line, outcome.sentence)
+        assert (outcome.state is OutcomeState.REFUSED) == bool(removal.refused), (line, outcome.message)
 
 
 async def test_an_old_image_that_just_arrived_is_as_old_as_docker_says(bench: Bench) -> None:
@@ -242,10 +242,10 @@ async def test_a_name_that_changed_hands_after_the_plan_is_not_removed(bench: Be
     bench.image("lab/box:1", f"{MARK}:1")
     for prepared in plans:
         assert prepared is not None
-        outcome = await bench.changer.take(prepared)
+        outcome = await bench.changer.submit(prepared)
         # THEN these stay
         assert outcome.state is OutcomeState.REFUSED
-        assert outcome.sentence.endswith("it was not removed.")
+        assert outcome.message.endswith("it was not removed.")
     assert MARK in bench.inventory("volume")
     assert f"{MARK}:1" in bench.inventory("image")
 
@@ -260,7 +260,7 @@ async def test_df_counts_what_docker_prunes_with_its_configuration(
     (bench.config / "config.json").write_text(json.dumps({"pruneFilters": [f"label={MARK}=goes", "label!=keep"]}))
     monkeypatch.setenv("DOCKER_CONFIG", str(bench.config))
     # WHEN the node is measured, and docker cleans it up THEN both agree
-    (use,) = [use for use in await ask_all(bench.changer.cluster) if not use.problem]
+    (use,) = [use for use in await query_all(bench.changer.cluster) if not use.problem]
     containers, images = bench.inventory("container"), bench.inventory("image")
     for command in ("container prune -f", "image prune -af"):  # with flags: older CLIs skip label filters of the file
         assert bench.docker(f"{command} --filter label={MARK}=goes --filter label!=keep")
@@ -280,12 +280,12 @@ async def test_rmi_of_a_platform_does_what_is_planned(bench: Bench, tmp_path: Pa
         # WHEN one of two platforms is missing THEN nothing is sent
         prepared = await bench.prepare(f"rmi -f --platform {own},linux/mips64le {name}")
         assert prepared is not None
-        assert (await bench.changer.take(prepared)).sentence == f"{name} has no content for linux/mips64le."
+        assert (await bench.changer.submit(prepared)).message == f"{name} has no content for linux/mips64le."
         # WHEN its only platform is removed THEN the name stays without content, as the plan says
         prepared = await bench.prepare(f"rmi -f --platform {own} {name}")
         assert prepared is not None
-        assert "it stays listed, but cannot be run" in prepared.plan.know[0]
-        assert (await bench.changer.take(prepared)).state is OutcomeState.DONE
+        assert "it stays listed, but cannot be run" in prepared.plan.cautions[0]
+        assert (await bench.changer.submit(prepared)).state is OutcomeState.DONE
         (listed,) = bench.api("GET", "/images/json", filters=json.dumps({"reference": [name]}))
         assert listed["Size"] == 0
     finally:

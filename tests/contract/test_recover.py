@@ -14,7 +14,7 @@ import pytest
 
 from backends.api import Interest
 from backends.change.data.verbs import SecretCreate
-from backends.change.data.versions import moved, references
+from backends.change.data.versions import references, rotation_update
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run import shutdown
@@ -80,7 +80,7 @@ async def services(desk: Desk) -> Desk:
     await desk.cluster.engine.call("POST", "/secrets/create", body={"Name": "db_password", "Data": "eA=="})
     for name in NAMES:
         line = f"service create -d --name {name} --replicas 0 --secret db_password -e PASSWORD={PASSWORD} nginx"
-        await desk.changer.take(await desk.prepare(line))
+        await desk.changer.submit(await desk.prepare(line))
     await desk.until(lambda: {service.name for service in desk.cluster.snapshot.services.values()} >= {*NAMES})
     return desk
 
@@ -88,11 +88,13 @@ async def services(desk: Desk) -> Desk:
 async def _rotation(desk: Desk) -> Callable[[], Awaitable[object]]:
     specs = await _specs(desk)
     updates = [
-        moved(name, references(specs[name], "secret", "db_password"), "secret", "db_password", "db_password_v2")
+        rotation_update(
+            name, references(specs[name], "secret", "db_password"), "secret", "db_password", "db_password_v2"
+        )
         for name in NAMES
     ]
     create = SecretCreate(name="db_password_v2", file="-", content=CONTENT.encode())
-    batch = await prepare_all(desk.changer, [create, *updates], meant=())
+    batch = await prepare_all(desk.changer, [create, *updates], expected=())
     assert isinstance(batch, Batch), batch
     return lambda: batch.apply(lambda _: None)
 
@@ -112,7 +114,7 @@ async def _planned(desk: Desk, *, undo: bool) -> Recovering:
 
 
 async def _made(planned: Recovering) -> ChangeResult:
-    return await planned.make(lambda _: None, lambda *_: None)
+    return await planned.execute(lambda _: None, lambda *_: None)
 
 
 def _files(desk: Desk) -> list[Path]:
@@ -170,7 +172,7 @@ async def test_an_engine_that_hangs_does_not_hold_the_end(services: Desk, monkey
 
 async def _half_scaled(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
     prepared = await desk.prepare("service scale -d one=1 two=2")
-    await Interruption(desk, monkeypatch, 2, arrives=False).kill(desk.changer.take(prepared))
+    await Interruption(desk, monkeypatch, 2, arrives=False).kill(desk.changer.submit(prepared))
 
 
 async def test_one_command_for_several_names_is_recovered_name_by_name(
@@ -185,18 +187,18 @@ async def test_one_command_for_several_names_is_recovered_name_by_name(
 async def test_only_one_of_two_processes_recovers(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
     await _half_scaled(services, monkeypatch)
     finish, undo = await _planned(services, undo=False), await _planned(services, undo=True)
-    assert (await _made(finish)).good
+    assert (await _made(finish)).ok
     assert "Another dnet-tui" in (await _made(undo)).text
     assert (await _specs(services))["one"]["Mode"]["Replicated"]["Replicas"] == 1
 
 
 async def test_an_object_that_was_created_again_is_left_alone(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
     prepared = await services.prepare("service rm one two")
-    await Interruption(services, monkeypatch, 2, arrives=False).kill(services.changer.take(prepared))
+    await Interruption(services, monkeypatch, 2, arrives=False).kill(services.changer.submit(prepared))
     change = await _unfinished(services)
     assert "cannot be undone" in str(change.request(undo=True))
     for line in ("service rm two", "service create -d --name two --replicas 0 nginx"):
-        await services.changer.take(await services.prepare(line))
+        await services.changer.submit(await services.prepare(line))
     request = change.request(undo=False)
     assert not isinstance(request, str)
     assert "removed and created again" in str(await prepare_recovery(services.changer, request))
@@ -204,7 +206,7 @@ async def test_an_object_that_was_created_again_is_left_alone(services: Desk, mo
 
 async def test_a_step_with_a_secret_cannot_be_finished(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
     requests = [_request(f"service update -d --env-add PASSWORD={CONTENT} {name}") for name in NAMES]
-    batch = await prepare_all(services.changer, requests, meant=())
+    batch = await prepare_all(services.changer, requests, expected=())
     assert isinstance(batch, Batch)
     await Interruption(services, monkeypatch, 2, arrives=False).kill(batch.apply(lambda _: None))
     assert not any(secret in _files(services)[0].read_text() for secret in (CONTENT, PASSWORD))

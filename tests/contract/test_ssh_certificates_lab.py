@@ -12,9 +12,9 @@ import pytest
 
 from backends.errors import AuthRefused, HostKeyRefused, HostKeyUnknown
 from backends.ssh import dial
-from backends.ssh.pool import Pool
+from backends.ssh.pool import SshPool
 from backends.ssh.shell import run_on
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
 from tests.lab.ssh import login, sockets_in, ssh_lab
@@ -85,15 +85,15 @@ def restart(node: LabNode) -> None:
 
 
 @pytest.fixture
-async def target(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> Target:
+async def target(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> SshTarget:
     """Logs in there with the lab's own key, from the first machine; known_hosts has the host key."""
     monkeypatch.setattr(dial, "make_socket", sockets_in(ssh_lab.manager.pid))
     return await login(ssh_lab, NODE)
 
 
-async def used(target: Target) -> str:
+async def used(target: SshTarget) -> str:
     """The login that worked, in the words of the screen. Nobody is there to be asked."""
-    pool = Pool()
+    pool = SshPool()
     try:
         async with pool.lease(target) as link:
             assert (await run_on(pool, target, "hostname")).stdout == f"{NODE}\n".encode()
@@ -103,7 +103,7 @@ async def used(target: Target) -> str:
 
 
 async def test_a_users_certificate_lets_in_where_its_key_is_known_to_nobody(
-    machine: LabNode, target: Target, authority: Authority
+    machine: LabNode, target: SshTarget, authority: Authority
 ) -> None:
     # GIVEN a key that no authorized_keys has, and an sshd that trusts an authority
     key = authority.make("id")
@@ -125,7 +125,7 @@ async def test_a_users_certificate_lets_in_where_its_key_is_known_to_nobody(
     ids=["of another user", "out of date"],
 )
 async def test_a_users_certificate_that_does_not_hold_is_refused(
-    machine: LabNode, target: Target, authority: Authority, principal: str, options: tuple[str, ...]
+    machine: LabNode, target: SshTarget, authority: Authority, principal: str, options: tuple[str, ...]
 ) -> None:
     key = authority.make("id")
     authority.sign(key.with_suffix(".pub"), principal, options=options)
@@ -136,7 +136,7 @@ async def test_a_users_certificate_that_does_not_hold_is_refused(
 
 
 async def test_a_hosts_certificate_is_trusted_by_the_authority_in_known_hosts(
-    machine: LabNode, target: Target, authority: Authority, tmp_path: Path
+    machine: LabNode, target: SshTarget, authority: Authority, tmp_path: Path
 ) -> None:
     # GIVEN a host whose key no known_hosts has, with a certificate of an authority
     public = authority.folder / "host.pub"
@@ -163,7 +163,7 @@ async def test_a_hosts_certificate_is_trusted_by_the_authority_in_known_hosts(
     ids=["of another host", "out of date"],
 )
 async def test_a_hosts_certificate_that_does_not_hold_is_refused_in_words(
-    machine: LabNode, target: Target, authority: Authority, tmp_path: Path, principal: str, options: tuple[str, ...]
+    machine: LabNode, target: SshTarget, authority: Authority, tmp_path: Path, principal: str, options: tuple[str, ...]
 ) -> None:
     public = authority.folder / "host.pub"
     public.write_text(machine.run("ssh-keygen", "-y", "-f", "/etc/ssh/lab_host_key"))

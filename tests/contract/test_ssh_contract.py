@@ -10,10 +10,10 @@ import pytest
 
 from backends.engine.client import SdkEngine
 from backends.ssh import dial
-from backends.ssh.pool import Pool
+from backends.ssh.engine_access import EngineAccessFinder
+from backends.ssh.pool import SshPool
 from backends.ssh.resolve import Resolution
-from backends.ssh.target import Target as Login
-from backends.ssh.way import WayFinder
+from backends.ssh.target import SshTarget as Login
 from backends.transport.ssh import SshTransport
 from tests.contract import test_engine_contract, test_engine_contract_exec, test_engine_contract_streams
 from tests.contract.conftest import Target, simulated
@@ -43,10 +43,10 @@ async def target(
             monkeypatch.setattr(dial, "make_socket", sockets_in(lab.manager.pid))
             where = await login(lab, lab.manager.name)
             if way == "dial-stdio":
-                monkeypatch.setattr(WayFinder, "_opens", _never)
+                monkeypatch.setattr(EngineAccessFinder, "_try_forward", _never)
         else:
             where = await stack.enter_async_context(_served(tmp_path, forwarded=way == "forwarded"))
-        pool = Pool()
+        pool = SshPool()
         stack.push_async_callback(pool.close)
 
         async def resolve() -> Resolution:
@@ -74,5 +74,5 @@ async def _served(folder: Path, *, forwarded: bool) -> AsyncIterator[Login]:
             yield host.target(folder)
 
 
-async def _never(self: WayFinder, path: str) -> bool:
+async def _never(self: EngineAccessFinder, path: str) -> bool:
     return False

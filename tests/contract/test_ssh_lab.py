@@ -21,7 +21,7 @@ from backends.errors import (
 )
 from backends.model import Event, Kind
 from backends.ssh import dial
-from backends.ssh.pool import Pool
+from backends.ssh.pool import SshPool
 from backends.ssh.report import LinkPhase
 from backends.ssh.resolve import Resolution
 from backends.ssh.shell import open_shell, run_on
@@ -35,17 +35,17 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
-async def pool(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Pool]:
+async def pool(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[SshPool]:
     """Connections that start at the gate."""
     monkeypatch.setattr(dial, "make_socket", sockets_in(ssh_lab.manager.pid))
-    made = Pool()
+    made = SshPool()
     yield made
     await made.close()
 
 
 @contextlib.asynccontextmanager
 async def engine_on(
-    lab: Lab, pool: Pool, node: str, *, user: str = "", sudo: bool = False
+    lab: Lab, pool: SshPool, node: str, *, user: str = "", sudo: bool = False
 ) -> AsyncIterator[tuple[SdkEngine, SshTransport]]:
     target = await login(lab, node, user=user)
 
@@ -69,7 +69,7 @@ async def engine_on(
         ("inner", "ssh", "gate"),
     ],
 )
-async def test_every_engine_is_reached_in_its_way(ssh_lab: Lab, pool: Pool, node: str, how: str, via: str) -> None:
+async def test_every_engine_is_reached_in_its_way(ssh_lab: Lab, pool: SshPool, node: str, how: str, via: str) -> None:
     async with engine_on(ssh_lab, pool, node) as (engine, transport):
         await engine.connect()
         assert (await engine.info()).name == node
@@ -80,7 +80,7 @@ async def test_every_engine_is_reached_in_its_way(ssh_lab: Lab, pool: Pool, node
         assert transport.reach.link.server.startswith("SSH-2.0-OpenSSH")
 
 
-async def test_a_user_who_needs_sudo(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_user_who_needs_sudo(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "gate", user="plain", sudo=True) as (engine, transport):
         await engine.connect()
         assert transport.how == "ssh, with sudo"
@@ -92,14 +92,14 @@ async def test_a_user_who_needs_sudo(ssh_lab: Lab, pool: Pool) -> None:
         assert "docker" in caught.value.hint
 
 
-async def test_a_user_whom_nothing_helps(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_user_whom_nothing_helps(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "gate", user="guest", sudo=True) as (engine, _):
         with pytest.raises(PermissionRefused) as caught:
             await engine.connect()
         assert "sudo says" in caught.value.hint
 
 
-async def test_a_changed_and_an_unknown_key(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_changed_and_an_unknown_key(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "changed") as (engine, _):
         with pytest.raises(HostKeyChanged) as changed:
             await engine.connect()
@@ -110,7 +110,7 @@ async def test_a_changed_and_an_unknown_key(ssh_lab: Lab, pool: Pool) -> None:
             await engine.connect()
 
 
-async def test_machines_that_are_silent_down_or_not_there(ssh_lab: Lab, pool: Pool) -> None:
+async def test_machines_that_are_silent_down_or_not_there(ssh_lab: Lab, pool: SshPool) -> None:
     expected: dict[str, type[BackendError]] = {"silent": TimedOut, "down": Unreachable}
     for node, kind in expected.items():
         async with engine_on(ssh_lab, pool, node) as (engine, _):
@@ -119,10 +119,10 @@ async def test_machines_that_are_silent_down_or_not_there(ssh_lab: Lab, pool: Po
     nowhere = replace(await login(ssh_lab, "down"), host=f"{ssh_lab.spec.subnet}200")
     async with pool.lease(nowhere) as link:
         with pytest.raises((TimedOut, Unreachable)):
-            await link.up()
+            await link.connect()
 
 
-async def test_a_dead_machine_costs_the_others_nothing(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_dead_machine_costs_the_others_nothing(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "silent") as (dead, _), engine_on(ssh_lab, pool, "gate") as (engine, _):
         waiting = asyncio.create_task(dead.connect())
         await engine.connect()
@@ -131,7 +131,7 @@ async def test_a_dead_machine_costs_the_others_nothing(ssh_lab: Lab, pool: Pool)
         await asyncio.gather(waiting, return_exceptions=True)
 
 
-async def test_more_questions_than_the_server_allows_sessions(ssh_lab: Lab, pool: Pool) -> None:
+async def test_more_questions_than_the_server_allows_sessions(ssh_lab: Lab, pool: SshPool) -> None:
     # GIVEN a server that allows four, one of which is an event stream's
     async with engine_on(ssh_lab, pool, "nostream") as (engine, _):
         await engine.connect()
@@ -140,7 +140,7 @@ async def test_more_questions_than_the_server_allows_sessions(ssh_lab: Lab, pool
         assert all(answers)
 
 
-async def test_nothing_is_left_on_the_machine(ssh_lab: Lab, pool: Pool) -> None:
+async def test_nothing_is_left_on_the_machine(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "nostream") as (engine, _):
         await engine.connect()
         assert "dial-stdio" in ssh_lab.nodes["nostream"].run("ps", "ax", "-o", "args")
@@ -161,13 +161,13 @@ async def events_until(engine: SdkEngine, name: str, ready: asyncio.Event) -> li
 
 
 @pytest.mark.parametrize("node", ["inner", "nostream"])
-async def test_a_cut_link_ends_the_event_stream_and_is_back_unaided(ssh_lab: Lab, pool: Pool, node: str) -> None:
+async def test_a_cut_link_ends_the_event_stream_and_is_back_unaided(ssh_lab: Lab, pool: SshPool, node: str) -> None:
     machine = ssh_lab.nodes[node]
     async with engine_on(ssh_lab, pool, node) as (engine, transport), engine_on(ssh_lab, pool, "notcp") as (other, _):
         await engine.connect()
         await other.connect()
         back = asyncio.Event()
-        transport.on_return = back.set
+        transport.on_reconnect = back.set
         # GIVEN an event stream
         ready = asyncio.Event()
         listening = asyncio.create_task(events_until(engine, "never", ready))
@@ -199,31 +199,31 @@ async def test_a_cut_link_ends_the_event_stream_and_is_back_unaided(ssh_lab: Lab
             machine.docker("network", "rm", f"after-{node}")
 
 
-async def test_a_short_cut_is_survived(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_short_cut_is_survived(ssh_lab: Lab, pool: SshPool) -> None:
     machine = ssh_lab.nodes["notcp"]
     target = await login(ssh_lab, "notcp")
     async with pool.lease(target) as link:
-        connection = await link.up()
+        connection = await link.connect()
         machine.cut_link()
         await asyncio.sleep(1.0)
         machine.restore_link()
         assert (await run_on(pool, target, "echo here")).stdout == b"here\n"
-        assert await link.up() is connection
+        assert await link.connect() is connection
 
 
-async def test_a_restarted_sshd(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_restarted_sshd(ssh_lab: Lab, pool: SshPool) -> None:
     machine = ssh_lab.nodes["notcp"]
     target = await login(ssh_lab, "notcp")
     async with pool.lease(target) as link:
-        first = await link.up()
+        first = await link.connect()
         machine.stop_sshd()
-        await until(lambda: not link.standing, 90)
+        await until(lambda: not link.is_connected, 90)
         machine.start_sshd()
-        await until(lambda: link.standing, 90)
-        assert await link.up() is not first
+        await until(lambda: link.is_connected, 90)
+        assert await link.connect() is not first
 
 
-async def test_a_login_shell_on_a_machine(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_login_shell_on_a_machine(ssh_lab: Lab, pool: SshPool) -> None:
     shell = await open_shell(pool, await login(ssh_lab, "inner"), size=(101, 33))
     await shell.write(
         b"PS1= PS2=; hostname; stty size; printf '\\377\\376\\n'; shopt -q login_shell && echo log''in; exit 5\n"
@@ -238,7 +238,7 @@ async def test_a_login_shell_on_a_machine(ssh_lab: Lab, pool: Pool) -> None:
         assert expected in data
 
 
-async def test_a_link_cut_in_the_middle_of_a_shell(ssh_lab: Lab, pool: Pool) -> None:
+async def test_a_link_cut_in_the_middle_of_a_shell(ssh_lab: Lab, pool: SshPool) -> None:
     machine = ssh_lab.nodes["notcp"]
     shell = await open_shell(pool, await login(ssh_lab, "notcp"))
     await shell.write(b"echo rea''dy\n")

@@ -17,13 +17,13 @@ import pytest
 
 from backends.change.cli.flag_error import FlagError
 from backends.change.line import parse_line
+from backends.change.plan_summary import DeployAction
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.stack.written import compose_file
+from backends.change.stack.export import compose_file
 from backends.change.steps import Recorder
-from backends.change.story import Fate
 from backends.fake import FakeServer
 from backends.model import Kind
 from tests.unit.cluster.test_on_fake import cluster_on
@@ -59,8 +59,8 @@ class Desk:
             (self.folder / "c.yaml").write_text(text)
         request = parse_line(line or f"docker stack deploy {options} -c c.yaml neu")
         assert isinstance(request, Request)
-        around = replace(self.changer.surroundings, environ=self.environ, folder=str(self.folder))
-        return await self.changer.prepare(request, around, meant=())
+        around = replace(self.changer.environment, environ=self.environ, folder=str(self.folder))
+        return await self.changer.prepare(request, around, expected=())
 
     async def planned(self, options: str = "", text: str = "", line: str = "") -> Prepared:
         found = await self.plan(options, text, line)
@@ -68,7 +68,7 @@ class Desk:
         return found
 
     async def done(self, prepared: Prepared) -> Outcome:
-        outcome = await self.changer.take(prepared)
+        outcome = await self.changer.submit(prepared)
         assert outcome.state is OutcomeState.DONE, outcome
         return outcome
 
@@ -83,17 +83,17 @@ async def _desk(folder: Path) -> AsyncIterator[Desk]:
         yield Desk(Changer(cluster, Journal(folder / "state/journal.jsonl")), server, folder)
 
 
-def _fates(prepared: Prepared) -> dict[str, Fate]:
-    return {one.name: one.fate for one in prepared.plan.services}
+def _fates(prepared: Prepared) -> dict[str, DeployAction]:
+    return {one.name: one.action for one in prepared.plan.services}
 
 
 async def test_a_stack_is_deployed_changed_and_removed(tmp_path: Path) -> None:
     async with _desk(tmp_path) as desk:
         # GIVEN a new stack; its plan writes nothing
         first = await desk.planned(text=FILE)
-        assert _fates(first) == {"neu_cache": Fate.CREATED, "neu_web": Fate.CREATED}
+        assert _fates(first) == {"neu_cache": DeployAction.CREATED, "neu_web": DeployAction.CREATED}
         assert not any(one["Spec"]["Name"].startswith("neu") for one in desk.server.world.services.values())
-        assert any("MODE is not set" in text for text in first.plan.warned)
+        assert any("MODE is not set" in text for text in first.plan.all_warnings)
         # WHEN it is deployed, THEN its secret is the one that was made, and no value of it is kept
         await desk.done(first)
         (secret,) = [one for one in desk.server.world.secrets.values() if one["Spec"]["Name"] == "neu_key"]
@@ -103,13 +103,13 @@ async def test_a_stack_is_deployed_changed_and_removed(tmp_path: Path) -> None:
         assert "hunter2" not in kept
         # WHEN the same is planned again, THEN nothing would be written
         again = await desk.planned()
-        assert (again.changes, set(_fates(again).values())) == (False, {Fate.LEFT})
+        assert (again.changes, set(_fates(again).values())) == (False, {DeployAction.UNCHANGED})
         # WHEN somebody scales by hand, and the file gets another image
         await desk.done(await desk.planned(line="docker service scale neu_web=5"))
         changed = await desk.planned(text=FILE.replace("nginx:1.27", "nginx:1.28"))
         # THEN both are told, and which of them is lost
-        (web,) = [one for one in changed.plan.services if one.fate is Fate.CHANGED]
-        assert {value.what: value.by_hand for value in web.values} == {"image": False, "replicas": True}
+        (web,) = [one for one in changed.plan.services if one.action is DeployAction.CHANGED]
+        assert {value.what: value.manually_changed for value in web.values} == {"image": False, "replicas": True}
         assert "hunter2" not in str(changed.plan.lines)
         # WHEN it is deployed, THEN only that service is written
         done = await desk.done(changed)
@@ -117,7 +117,7 @@ async def test_a_stack_is_deployed_changed_and_removed(tmp_path: Path) -> None:
         # WHEN a service is no longer in the file, THEN it is removed only with --prune
         less = FILE.replace('  cache: {image: "valkey:8", networks: [front]}\n', "").replace("1.27", "1.28")
         assert not (await desk.planned(text=less)).changes
-        assert _fates(await desk.planned("--prune"))["neu_cache"] is Fate.REMOVED
+        assert _fates(await desk.planned("--prune"))["neu_cache"] is DeployAction.REMOVED
         # WHEN the stack is removed, THEN all of it goes
         await desk.done(await desk.planned(line="docker stack rm neu"))
         world = desk.server.world
@@ -148,7 +148,7 @@ async def test_a_file_that_is_wrong_changes_nothing(tmp_path: Path) -> None:
         # WHEN there is no docker CLI, THEN that is said, with how to get it
         desk.environ["PATH"] = str(tmp_path)
         (error,) = await desk.plan(text=FILE)  # type: ignore[misc]
-        assert "docker CLI" in error.sentence
+        assert "docker CLI" in error.message
         assert "docker-ce-cli" in error.instead
 
 
@@ -159,7 +159,7 @@ async def test_a_taken_port_is_refused_in_the_plan(tmp_path: Path) -> None:
         text = 'services:\n  web:\n    image: nginx\n    ports: ["8080:80"]\nnetworks: {front: {}}\n'
         # WHEN a new service wants it too, THEN that is said before anything is made
         (taken,) = await desk.plan(text=text)  # type: ignore[misc]
-        assert (taken.sentence, taken.instead) == ("service web: 8080 is published by shop", "8081 is free")
+        assert (taken.message, taken.instead) == ("service web: 8080 is published by shop", "8081 is free")
         # WHEN its port is free, or the service that has it is pruned first, THEN it is deployed
         await desk.done(await desk.planned(text=text.replace("8080", "8081")))
         renamed = text.replace("8080", "8081").replace("web", "site")
@@ -174,16 +174,16 @@ async def test_a_deploy_that_stops_midway_says_what_was_done(tmp_path: Path) -> 
         clash = await desk.planned(line="docker service create --name neu_web busybox")
         await desk.done(clash)
         # WHEN it is sent, THEN it stops there, and names what was done and the way on
-        outcome = await desk.changer.take(prepared)
+        outcome = await desk.changer.submit(prepared)
         assert outcome.state is OutcomeState.REFUSED
-        assert outcome.sentence.startswith("3 of 4 done (neu_front, neu_key and neu_cache); then: ")
+        assert outcome.message.startswith("3 of 4 done (neu_front, neu_key and neu_cache); then: ")
         assert outcome.hint
         # and a new plan sees it before anything is sent
         (taken,) = await desk.plan()  # type: ignore[misc]
-        assert taken.sentence == "service neu_web is there already, and not of this stack"
+        assert taken.message == "service neu_web is there already, and not of this stack"
         # and the same file goes on from there, once the name is free
         await desk.done(await desk.planned(line="docker service rm neu_web"))
-        assert _fates(await desk.planned()) == {"neu_cache": Fate.LEFT, "neu_web": Fate.CREATED}
+        assert _fates(await desk.planned()) == {"neu_cache": DeployAction.UNCHANGED, "neu_web": DeployAction.CREATED}
 
 
 async def test_credentials_reach_a_service_that_does_not_run(tmp_path: Path) -> None:
@@ -202,7 +202,7 @@ async def test_credentials_reach_a_service_that_does_not_run(tmp_path: Path) -> 
         prepared = await desk.planned(options)
         (write,) = prepared.compiled.writes
         assert (write.body, bool(write.headers["X-Registry-Auth"])) == (desk.spec("neu_private"), True)
-        assert any("credentials of neu_idle stay" in text for text in prepared.plan.warned)
+        assert any("credentials of neu_idle stay" in text for text in prepared.plan.all_warnings)
 
 
 @pytest.fixture
@@ -271,7 +271,7 @@ volumes: {data: {driver_opts: {o: size=1m}}}
         await desk.done(await desk.planned(line="docker volume create -o o=size=1m neu_data"))
         await desk.done(await desk.planned(text=text))
         same = (await desk.planned()).plan
-        assert (same.warned, same.sentence) == ((), "neu is as the file says; nothing changes.")
+        assert (same.all_warnings, same.message) == ((), "neu is as the file says; nothing changes.")
         # WHEN the file changes both, THEN each deploy warns, also one that writes nothing
         text = text.replace("false", 'true, driver_opts: {encrypted: ""}').replace("1m", "9m")
         for writes in (1, 0):
@@ -282,5 +282,5 @@ volumes: {data: {driver_opts: {o: size=1m}}}
             assert 'it has option o "size=1m" instead of "size=9m".' in volume
             assert len(prepared.compiled.writes) == writes
             result = await desk.changer.follow(prepared, await desk.done(prepared), (), print)
-            assert "network neu_back and volume neu_data" in result.sentence
-            assert "as the file says" not in result.sentence + prepared.plan.sentence
+            assert "network neu_back and volume neu_data" in result.message
+            assert "as the file says" not in result.message + prepared.plan.message

@@ -13,13 +13,13 @@ from typing import Any
 
 import pytest
 
-from backends.change.cli.surroundings import Surroundings, newer
+from backends.change.cli.environment import CommandEnvironment, newer
 from backends.change.line import parse_line
 from backends.change.service.defaults import normalized
 from backends.change.spec import nested
 from backends.change.stack.compile import deploy
+from backends.change.stack.export import compose_file
 from backends.change.stack.requests import StackDeploy
-from backends.change.stack.written import compose_file
 from backends.change.steps import Lookup, Recorder
 from backends.model import STACK_LABEL
 from tests.contract.conftest import connectable
@@ -91,7 +91,7 @@ class Stack:
         request = parse_line(f"docker stack deploy --resolve-image never -c {file} {self.name}")
         assert isinstance(request, StackDeploy)
         recorder = Recorder(engine)
-        await deploy(request, recorder, Surroundings(environ={"PATH": PATH}, folder=str(self.folder)))
+        await deploy(request, recorder, CommandEnvironment(environ={"PATH": PATH}, folder=str(self.folder)))
         compiled = recorder.compiled(request)
         assert compiled.ignored == (), compiled.warnings
         jobs = [t.name for t in compiled.targets if t.before == t.after and nested(t.after, "Mode", "ReplicatedJob")]

@@ -9,7 +9,7 @@ import pytest
 from backends.errors import HostKeyChanged
 from backends.model import LinkState
 from backends.ssh.config import SshConfig
-from backends.ssh.resolve import Resolver
+from backends.ssh.resolve import TargetResolver
 from backends.swarm import SwarmCluster
 from tests.contract.test_swarm_lab import id_of, live, names_on, until
 from tests.lab.lab import Lab
@@ -59,7 +59,7 @@ async def test_a_node_that_only_the_manager_reaches_is_reached_through_it(far_la
     laptop = far_lab.nodes["laptop"]
     async with opened(far_lab, start=laptop, url=url) as (cluster, machines):
         home = laptop.folder / "root/upper"
-        machines.resolver = Resolver(SshConfig(home=home, file=home / "none", program=""), environ={})
+        machines.resolver = TargetResolver(SshConfig(home=home, file=home / "none", program=""), environ={})
         await until(lambda: live(cluster, "inner"), "the node behind")
         reach = machines.reach(id_of(cluster.snapshot, "inner"))
         assert reach is not None
@@ -90,7 +90,7 @@ async def test_a_jump_host_that_only_the_manager_reaches_is_reached_through_it(f
     config = tmp_path / "config"
     config.write_text(f"Host worker1\n  HostName {worker}\n  ProxyJump root@{inner}\n")
     async with opened(far_lab, start=laptop, url=f"ssh://root@{far_lab.manager.address}") as (cluster, machines):
-        machines.resolver = Resolver(SshConfig(home=home, file=config, program=""), environ={})
+        machines.resolver = TargetResolver(SshConfig(home=home, file=config, program=""), environ={})
         await until(lambda: live(cluster, "worker1"), "the worker")
         reach = machines.reach(id_of(cluster.snapshot, "worker1"))
         assert reach is not None

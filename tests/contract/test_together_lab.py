@@ -11,18 +11,18 @@ import pytest
 
 from backends.api import Interest
 from backends.change.line import parse_line
-from backends.change.network.mesh import renewed_mesh
+from backends.change.network.mesh import replace_ingress
 from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
-from backends.change.network.shared import Share, shared_network
+from backends.change.network.shared import NodeAllocation, shared_network
 from backends.change.network.subnets import read
+from backends.change.plan_summary import Together
 from backends.change.request import Request
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Ending, Journal
 from backends.change.run.report import ChangeResult
 from backends.change.run.together import AllOrNone, prepare_together
-from backends.change.run.watch import wanted
-from backends.change.story import Together
+from backends.change.run.watch import interest_for
 from backends.model import Kind
 from backends.swarm import SwarmCluster
 from tests.contract.test_swarm_lab import cluster, until
@@ -35,14 +35,14 @@ pytestmark = pytest.mark.lab
 
 async def _planned(cluster: SwarmCluster, request: Request) -> AllOrNone:
     assert isinstance(request, Together)
-    found = await prepare_together(Changer(cluster, Journal(None), "lab"), request, meant=())
+    found = await prepare_together(Changer(cluster, Journal(None), "lab"), request, expected=())
     assert isinstance(found, AllOrNone), found
     assert not found.whole.plan.errors
     return found
 
 
 async def _made(cluster: SwarmCluster, planned: AllOrNone) -> ChangeResult:
-    return await planned.make(lambda _: None, lambda _, goals: cluster.watch(wanted(goals)))
+    return await planned.execute(lambda _: None, lambda _, goals: cluster.watch(interest_for(goals)))
 
 
 def _network(lab: Lab, node: str, name: str) -> dict[str, Any]:
@@ -57,7 +57,9 @@ async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AllOrNone]:
     parts = [read(f"{lab.spec.subnet}{first}/28") for first in (128, 144)]
     assert subnet is not None
     shares = [
-        Share(node, "eth0", part) for node, part in zip(("worker1", "worker2"), parts, strict=True) if part is not None
+        NodeAllocation(node, "eth0", part)
+        for node, part in zip(("worker1", "worker2"), parts, strict=True)
+        if part is not None
     ]
     await until(lambda: cluster.snapshot.engine is not None, "the manager's engine")
     change = shared_network(NetworkCreate(name="lan"), "macvlan", subnet, str(subnet[1]), shares, ())
@@ -83,8 +85,8 @@ async def test_what_was_made_before_a_failure_is_undone(lab: Lab, cluster: Swarm
     end = await _made(cluster, lan)
     # THEN it stays, the one before it is gone, and both are said
     assert end.ending is Ending.REFUSED
-    assert "network lan-conf on worker2: " in end.sentence
-    assert end.sentence.endswith("Undone: network lan-conf on worker1.")
+    assert "network lan-conf on worker2: " in end.message
+    assert end.message.endswith("Undone: network lan-conf on worker1.")
     assert "lan-conf" not in lab.nodes["worker1"].docker("network", "ls")
     assert "lan-conf" in lab.nodes["worker2"].docker("network", "ls")
 
@@ -103,8 +105,8 @@ async def test_a_new_ingress_network_has_the_ports_back(lab: Lab, cluster: Swarm
         request = parse_line(f"docker network create -d overlay --ingress --subnet {subnet} -o {mtu}=1400 ingress")
         assert isinstance(request, Request)
         # WHEN it is replaced THEN it is another one with the MTU asked for, and the services publish as before
-        end = await _made(cluster, await _planned(cluster, renewed_mesh(request, cluster.snapshot)))
-        assert end.ending is Ending.DONE, end.sentence
+        end = await _made(cluster, await _planned(cluster, replace_ingress(request, cluster.snapshot)))
+        assert end.ending is Ending.DONE, end.message
         new = _network(lab, "manager1", "ingress")
         assert new["Id"] != old["Id"]
         assert new["Options"][mtu] == "1400"

@@ -10,7 +10,7 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Ending, Journal
-from backends.change.run.watch import Goal, wanted
+from backends.change.run.watch import Goal, interest_for
 from backends.swarm import SwarmCluster
 from tests.contract.test_swarm_lab import cluster, until
 from tests.lab.images import BOX
@@ -36,15 +36,15 @@ async def test_a_rollback_that_swarm_leaves_open_ends(lab: Lab, cluster: SwarmCl
     async def roll_back(name: str) -> None:
         request = parse_line(f"docker service rollback {name}")
         assert isinstance(request, Request)
-        prepared = await changer.prepare(request, meant=())
+        prepared = await changer.prepare(request, expected=())
         assert isinstance(prepared, Prepared), prepared
-        outcome = await changer.take(prepared)
+        outcome = await changer.submit(prepared)
         own = changer.goals(prepared, outcome)
         goals.extend(own)
-        cluster.watch(wanted(goals))
+        cluster.watch(interest_for(goals))
         result = await changer.follow(prepared, outcome, own, lambda _: None)
-        assert result.ending is Ending.DONE, result.sentence
-        assert result.sentence.endswith(CASES[name][2])
+        assert result.ending is Ending.DONE, result.message
+        assert result.message.endswith(CASES[name][2])
         assert docker("service", "inspect", "--format={{.UpdateStatus.State}}", name).strip() == "rollback_started"
 
     await until(lambda: cluster.snapshot.engine is not None, "the manager's engine")

@@ -9,7 +9,7 @@ import os
 import pytest
 
 from backends.change.line import parse_line
-from backends.change.plan import Verdict
+from backends.change.plan import ConfirmationLevel
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.run.batch import prepare_all
 from backends.change.run.changer import Changer
@@ -82,9 +82,9 @@ async def _anonymous_volumes(trial):
         plan = await trial.run(node, line)
         volumes = [volume for volume in lost_volumes(plan.effects) if volume.certain]
         assert [len(volume.name) for volume in volumes] == [64] * count, line
-        assert plan.verdict is Verdict.CONFIRM, line
+        assert plan.verdict is ConfirmationLevel.CONFIRM, line
         assert plan.undo.request is None or "does not come back" in plan.undo.note, line
-    assert (await trial.run("", "service rm db")).verdict is Verdict.CONFIRM
+    assert (await trial.run("", "service rm db")).verdict is ConfirmationLevel.CONFIRM
     # GIVEN a task that waits for its restart delay, with a container that it does not report
     trial.lab.manager.api("POST", "/services/create", _WAITING)
     wait_for(lambda: any(t["Status"]["State"] == "ready" for t in trial.lab.manager.api("GET", "/tasks")), "ready", 60)
@@ -130,20 +130,20 @@ async def _moves(trial, folder):
     await deploy("manager1", 1)
     # WHEN its constraint changes THEN the move counts as stopping, and no replica as a loss
     moved = await deploy("worker1", 1)
-    assert (moved.verdict, moved.services[0].tasks) == (Verdict.ASK, "1 task moves")
-    assert (await trial.run("", "node update --availability drain worker1")).verdict is Verdict.CONFIRM
+    assert (moved.verdict, moved.services[0].tasks) == (ConfirmationLevel.ASK, "1 task moves")
+    assert (await trial.run("", "node update --availability drain worker1")).verdict is ConfirmationLevel.CONFIRM
     await trial.run("", "node update --availability active worker1")
     stopped = await deploy("worker1", 0)
-    assert stopped.verdict is Verdict.CONFIRM
-    assert "No task of mv_web is left" in stopped.sentence
+    assert stopped.verdict is ConfirmationLevel.CONFIRM
+    assert "No task of mv_web is left" in stopped.message
     await trial.run("", "stack rm mv")
 
 
 async def _data_stays_behind(trial):
     async def loses(line, text):
         plan = await trial.run("", line)
-        assert text in " ".join(plan.warned), line
-        assert plan.verdict is Verdict.CONFIRM, line
+        assert text in " ".join(plan.all_warnings), line
+        assert plan.verdict is ConfirmationLevel.CONFIRM, line
 
     # GIVEN a service with a volume that is pending since its only node was drained
     create = f"service create {QUICK} {QUICK_ROLLOUT} --name db --constraint node.labels.db==1"
@@ -172,9 +172,9 @@ async def _marked_nodes(trial):
     await trial.run("", "node update --availability active manager1")
     # WHEN both workers are to be drained together THEN the plan warns, although neither part does
     drains = [parse_line(f"docker node update --availability drain worker{number}") for number in (1, 2)]
-    batch = await prepare_all(Changer(trial.cluster, Journal(None), "lab"), drains, meant=())
-    assert [part.plan.verdict for _, part in batch.parts] == [Verdict.ASK] * 2
-    assert batch.whole.plan.verdict is Verdict.CONFIRM
+    batch = await prepare_all(Changer(trial.cluster, Journal(None), "lab"), drains, expected=())
+    assert [part.plan.verdict for _, part in batch.parts] == [ConfirmationLevel.ASK] * 2
+    assert batch.whole.plan.verdict is ConfirmationLevel.CONFIRM
     assert "there is room for 1 of 2 tasks" in batch.whole.plan.know[0]
     await trial.run("", "service rm pair")
 
@@ -185,9 +185,9 @@ async def _no_room(trial):
     await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name pinned {options} {BOX}")
     # WHEN it leaves its volume, or no node fits its next task, THEN the plan says so
     for options, verdict, text in (
-        ("--mount-add src=rosw,dst=/db", Verdict.CONFIRM, "pinned no longer mounts rows"),
-        ("--force --update-order start-first", Verdict.ASK, "port 8099 taken by pinned"),
-        (f"{TOO_MUCH} --update-order stop-first", Verdict.CONFIRM, "No node fits"),
+        ("--mount-add src=rosw,dst=/db", ConfirmationLevel.CONFIRM, "pinned no longer mounts rows"),
+        ("--force --update-order start-first", ConfirmationLevel.ASK, "port 8099 taken by pinned"),
+        (f"{TOO_MUCH} --update-order stop-first", ConfirmationLevel.CONFIRM, "No node fits"),
     ):
         plan = await trial.run("", f"service update -d {options} pinned")
         assert plan.verdict is verdict, options
@@ -225,7 +225,7 @@ async def _overcommitted(trial, folder):
     ):
         plan = await trial.run(node, line)
         assert "may stop tasks of db" in " ".join(warnings(plan.effects)), line
-        assert plan.verdict in (Verdict.ASK, Verdict.CONFIRM), line
+        assert plan.verdict in (ConfirmationLevel.ASK, ConfirmationLevel.CONFIRM), line
     await trial.run("", "node update --label-add crowded=1 worker1")
     await trial.run("", "service rm big db")
     await trial.run("worker1", "rm -f attached")

@@ -9,7 +9,7 @@ from collections import Counter
 from dataclasses import replace
 
 from backends.change.line import parse_line
-from backends.change.plan import Verdict
+from backends.change.plan import ConfirmationLevel
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Journal
@@ -54,19 +54,21 @@ class Trial:
         request = parse_line(f"docker {line}")
         assert isinstance(request, Request), (line, request)
         request = replace(request, node=node)
-        changer = await Changer(self.cluster, Journal(None), "lab").at(request)
-        prepared = await changer.prepare(request, replace(changer.surroundings, read_input=lambda: stdin), meant=())
-        if not isinstance(prepared, Prepared) or (prepared.plan.verdict is Verdict.REFUSE and not prepared.plan.fatal):
+        changer = await Changer(self.cluster, Journal(None), "lab").for_request(request)
+        prepared = await changer.prepare(request, replace(changer.environment, read_input=lambda: stdin), expected=())
+        if not isinstance(prepared, Prepared) or (
+            prepared.plan.verdict is ConfirmationLevel.REFUSE and not prepared.plan.fatal
+        ):
             return None
         effects = [effect for step in prepared.plan.requests for effect in step.get("effects", ())]
         self.effects = effects
         self._warned |= warned_of_rejections(effects)
-        outcome = await changer.take(prepared, override=True)
+        outcome = await changer.submit(prepared, override=True)
         done = outcome.state is OutcomeState.DONE
         if done:
             self.sent[verb_of(request).name] += 1
         else:
-            self.refused.append(f"{node}: {line}: {outcome.sentence}")
+            self.refused.append(f"{node}: {line}: {outcome.message}")
         if done and line.startswith("kill -s TERM"):
             await asyncio.to_thread(self._wait_for_exit, node, line.split()[3])
         quiet = not node or any(effect["kind"] == "task" or effect["action"] == "signal" for effect in effects)

@@ -11,7 +11,7 @@ import pytest
 
 from backends.change.verbs import verb_named
 from tests.unit.forms.support import make
-from tui.actions.keys.own import MODES
+from tui.actions.keys.modes import MODES
 from tui.actions.registry import ACTIONS
 from tui.forms.draw import about_rows, field_rows
 from tui.forms.fields import all_fields, arguments
@@ -45,7 +45,7 @@ def test_what_a_form_says_of_a_field_has_that_field(name: str) -> None:
     assert not spec.first or spec.first in fields
     assert spec.hidden <= set(spec.verb.table)
     # AND every needed argument can be filled in on the first page
-    needed = {field.name for field in arguments(spec) if field.needed and not field.spec.fixed}
+    needed = {field.name for field in arguments(spec) if field.required and not field.spec.fixed}
     assert needed <= set(spec.essentials)
 
 
@@ -62,7 +62,7 @@ def test_every_flag_is_drawn_and_explained(name: str) -> None:
             assert any(field.label in row for row in shown), field.name
             told = " ".join(plain(row) for row in about_rows(made, field, 400))
             if field.flag is not None:
-                assert field.flag.spelled in told
+                assert field.flag.display_name in told
                 assert field.flag.help in told
 
 
@@ -73,7 +73,7 @@ def test_lines_find_their_forms() -> None:
     for line, name in BY_WORDS.items():
         verb = verb_named(*line)
         assert verb is not None
-        assert sent_as(form(name)) == verb.typed
+        assert sent_as(form(name)) == verb.short_name
         if form(name).edit is None:
             assert form(name).verb.words == line
 
@@ -87,9 +87,9 @@ def _page(name: str) -> type[Page]:
 @pytest.mark.parametrize("name", list(PAGES))
 def test_keys_are_actions_but_where_one_types(name: str) -> None:
     # GIVEN a page WHEN it is asked whether it takes keys for itself
-    takes: Any = _page(name).takes
+    takes: Any = _page(name).consume_key
     # THEN it does not: its keys are actions, which help, the keymap file and docs/keys.md know
-    assert takes is (OwnKeysPage.takes if name in OWN else Page.takes)
+    assert takes is (OwnKeysPage.consume_key if name in OWN else Page.consume_key)
 
 
 @pytest.mark.parametrize("module", [module for modules in OWN.values() for module in modules])

@@ -42,7 +42,7 @@ def test_before_the_first_frame_nothing_heavy_is_read() -> None:
     # WHEN the app with its start view has been made
     loaded = modules_after(
         "from tui.cli import parse\n"
-        "from tui.compose import Composition\n"
+        "from tui.bootstrap import Composition\n"
         "from tui.config import Settings, keymap_of\n"
         "import tui.app, tui.screens.pages.overview, tui.screens.pages.list\n"
         "composition = Composition(parse(['-H', 'unix:///nowhere.sock']), Settings())\n"
@@ -57,7 +57,7 @@ def test_what_changes_things_is_read_when_it_is_first_needed() -> None:
     script = (
         "import sys\n"
         "from tui.cli import parse\n"
-        "from tui.compose import Composition\n"
+        "from tui.bootstrap import Composition\n"
         "from tui.config import Settings, keymap_of\n"
         "import tui.app, tui.screens.main, tui.screens.pages.overview, tui.screens.pages.list\n"
         "import tui.actions.line.command\n"
@@ -72,7 +72,7 @@ def test_what_changes_things_is_read_when_it_is_first_needed() -> None:
 
 def test_the_change_core_reads_no_engine_library() -> None:
     # WHEN changes, forms and rollouts have been read, as the first ``:`` of a session does
-    loaded = modules_after("import backends.change.run.changer, backends.rollouts.rollout, tui.forms.judge")
+    loaded = modules_after("import backends.change.run.changer, backends.rollouts.rollout, tui.forms.validation")
     # THEN the engine library and SSH are not: planning stays pure, and opening a form quick
     assert loaded & (HEAVY | {"textual"}) == set()
 
@@ -95,11 +95,11 @@ async def main():
     from backends.engine import client, prefetch
     prefetch.FRESH = client.REST = 600.0
     from tui.cli import parse
-    from tui.compose import Composition
+    from tui.bootstrap import Composition
     from tui.config import Settings, keymap_of
     from tui.app import DnetApp
-    from tui.places import Place
-    from tui.start.first_answers import first_answers
+    from tui.locations import Place
+    from tui.start.first_requests import first_answers
     seen = []
     async with FakeServer("quiet") as server:
         options = parse(["-H", f"unix://{{server.socket_path}}", "--view", "containers"])

@@ -13,7 +13,7 @@ from tests.hygiene.test_rules import PACKAGES, ROOT, python_files
 #: Modules that quote for a POSIX shell that dnet-tui starts itself, or to find places in a typed line.
 OWN_QUOTING = {
     "backends/quoting.py",
-    "backends/change/cli/places.py",
+    "backends/change/cli/positions.py",
     "backends/change/cli/words.py",
     "backends/disk_usage.py",
     "backends/forwards.py",
@@ -21,7 +21,7 @@ OWN_QUOTING = {
     "backends/joining/machine.py",
     "backends/joining/probers.py",
     "backends/local_machine.py",
-    "backends/ssh/way.py",
+    "backends/ssh/engine_access.py",
     "tui/headless/exec_nodes.py",
     "tui/headless/plan.py",
 }

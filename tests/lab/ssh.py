@@ -13,8 +13,8 @@ from dataclasses import replace
 import pytest
 
 from backends.ssh.config import SshConfig
-from backends.ssh.resolve import Resolver
-from backends.ssh.target import NodeMapping, Target
+from backends.ssh.resolve import TargetResolver
+from backends.ssh.target import NodeMapping, SshTarget
 from tests.lab import kernel
 from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab
@@ -53,19 +53,19 @@ def ssh_lab() -> Iterator[Lab]:
         started.down()
 
 
-async def login(lab: Lab, node: str, *, user: str = "") -> Target:
+async def login(lab: Lab, node: str, *, user: str = "") -> SshTarget:
     """Login of the first node's root on a node, by its address; as another user where one is named."""
     home = lab.manager.folder / "root/upper"
     config = SshConfig(home=home, file=home / ".ssh/config", program="")
     mappings = {node: NodeMapping(host=lab.nodes[node].address, user=user)}
-    found = await Resolver(config, mappings=mappings, environ={}).node(node)
+    found = await TargetResolver(config, mappings=mappings, environ={}).node(node)
     (target,) = found.targets
     # Names of jump hosts are known inside only.
     jump = tuple(_by_address(lab, hop) for hop in target.jump)
     return replace(target, jump=jump)
 
 
-def _by_address(lab: Lab, hop: Target) -> Target:
+def _by_address(lab: Lab, hop: SshTarget) -> SshTarget:
     return replace(hop, host=lab.nodes[hop.host].address) if hop.host in lab.nodes else hop
 
 

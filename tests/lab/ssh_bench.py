@@ -24,11 +24,11 @@ from pathlib import Path
 from backends.api import ExecRequest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.files.tree import Progress, packer
+from backends.files.tree import CopyProgress, packer
 from backends.ssh import dial
-from backends.ssh.pool import Pool
+from backends.ssh.engine_access import EngineAccessFinder
+from backends.ssh.pool import SshPool
 from backends.ssh.resolve import Resolution
-from backends.ssh.way import WayFinder
 from backends.transport.base import transport_for
 from backends.transport.ssh import SshTransport
 from tests.lab import lab as labs
@@ -90,26 +90,26 @@ async def _compare(lab: Lab, local: SdkEngine, container: str, rounds: int) -> N
 @contextlib.asynccontextmanager
 async def _over_ssh(lab: Lab, forwarded: bool) -> AsyncIterator[tuple[SdkEngine, SshTransport]]:
     target = await login(lab, NODE)
-    pool = Pool()
+    pool = SshPool()
 
     async def resolve() -> Resolution:
         return Resolution((target,))
 
     transport = SshTransport(resolve, pool, endpoint=f"ssh://{NODE}")
-    opens = WayFinder._opens
+    opens = EngineAccessFinder._try_forward
     if not forwarded:
-        WayFinder._opens = _never  # type: ignore[method-assign]
+        EngineAccessFinder._try_forward = _never  # type: ignore[method-assign]
     engine = SdkEngine(transport)
     try:
         await engine.connect()
         yield engine, transport
     finally:
-        WayFinder._opens = opens  # type: ignore[method-assign]
+        EngineAccessFinder._try_forward = opens  # type: ignore[method-assign]
         await engine.aclose()
         await pool.close()
 
 
-async def _never(self: WayFinder, path: str) -> bool:
+async def _never(self: EngineAccessFinder, path: str) -> bool:
     return False
 
 
@@ -145,7 +145,7 @@ async def _copies(lab: Lab, engine: SdkEngine, container: str, rounds: int) -> N
     """Copies a file into the container, beside ``docker cp`` over the same SSH."""
     with tempfile.NamedTemporaryFile(prefix="copied-") as source:
         await asyncio.to_thread(subprocess.run, ["sh", "-c", f"head -c {COPIED} /dev/urandom > {source.name}"])
-        give, shares = packer(Path(source.name), Progress()), []
+        give, shares = packer(Path(source.name), CopyProgress()), []
         before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         plain = lab.manager.enter(["docker", "-H", f"ssh://root@{NODE}", "cp", source.name, f"{container}:/tmp/copied"])
         for _ in range(rounds):
@@ -191,12 +191,12 @@ async def _cut(lab: Lab, engine: SdkEngine, transport: SshTransport, seconds: fl
     assert link is not None
     began = time.monotonic()
     await asyncio.to_thread(lab.nodes[NODE].cut_link)
-    await _until(lambda: not link.standing)
+    await _until(lambda: not link.is_connected)
     noticed = time.monotonic() - began
     await asyncio.sleep(max(0.0, seconds - noticed))
     await asyncio.to_thread(lab.nodes[NODE].restore_link)
     back = time.monotonic()
-    await _until(lambda: link.standing)
+    await _until(lambda: link.is_connected)
     stands = time.monotonic() - back
     await engine.connect()
     return f"cut for {seconds} s: missed after {noticed:.1f} s, back {stands:.1f} s after its return"

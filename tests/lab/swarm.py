@@ -15,7 +15,7 @@ from backends.machines import Machines
 from backends.model import Kind
 from backends.ssh import dial
 from backends.ssh.config import SshConfig
-from backends.ssh.resolve import Resolver
+from backends.ssh.resolve import TargetResolver
 from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 from backends.transport.base import transport_for
@@ -58,7 +58,9 @@ async def opened(
     node = start or lab.manager
     home = node.folder / "root/upper"
     made = Machines(mappings=mappings, sudo=sudo)
-    made.resolver = Resolver(SshConfig(home=home, file=home / ".ssh/config", program=""), mappings=mappings, environ={})
+    made.resolver = TargetResolver(
+        SshConfig(home=home, file=home / ".ssh/config", program=""), mappings=mappings, environ={}
+    )
     spec = EndpointSpec(url or f"unix://{node.socket}", origin="the test")
     transport: Transport = made.first_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
     cluster = SwarmCluster(engine_for(transport), machines=lambda: made, engine_for=engine_for, interest=interest)

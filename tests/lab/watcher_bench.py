@@ -25,7 +25,7 @@ from types import SimpleNamespace
 from typing import cast
 
 from backends.watcher import program
-from backends.watcher.reports import Wanted, read_report, write_wanted
+from backends.watcher.reports import WatchRequest, encode_request, read_report
 from tests.bench.client import Client, lazydocker
 from tests.bench.engine import BenchEngine
 from tests.lab import lab as labs
@@ -70,7 +70,7 @@ def main() -> int:
             assert crowd.stdin is not None
             assert crowd.stdout is not None
             crowd.stdout.readline()
-            for what, wanted in (("figures", Wanted(load=1)), ("with traffic", Wanted(load=1, traffic=5))):
+            for what, wanted in (("figures", WatchRequest(load=1)), ("with traffic", WatchRequest(load=1, traffic=5))):
                 cost, every, size = watch(["sh", "-c"], wanted)
                 took = f"{cost:.2f} % of a core, a round in {every:.1f} s, {size:.1f} kB/s"
                 print(f"{count} processes, {what}: {took}", flush=True)
@@ -78,12 +78,12 @@ def main() -> int:
     return 0
 
 
-def watch(shell: Sequence[str], wanted: Wanted) -> tuple[float, float, float]:
+def watch(shell: Sequence[str], wanted: WatchRequest) -> tuple[float, float, float]:
     """What the program says that it costs, in percent of a core, seconds between two rounds, and kB/s that it sends."""
     with subprocess.Popen([*shell, program.command()], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin is not None
         assert process.stdout is not None
-        process.stdin.write(program.source() + write_wanted(wanted) + b"\n")
+        process.stdin.write(program.source() + encode_request(wanted) + b"\n")
         process.stdin.flush()
         began, last = time.monotonic(), 0.0
         size = rounds = 0
@@ -107,7 +107,7 @@ def _engine(node: LabNode, count: int) -> None:
         list(pool.map(lambda _number: node.docker(*run), range(count)))
     time.sleep(SETTLE)
     print(f"{count} containers       | CPU on the node % | bytes/s for each")
-    cost, _every, size = watch(node.enter(["sh", "-c"]), Wanted(load=1))
+    cost, _every, size = watch(node.enter(["sh", "-c"]), WatchRequest(load=1))
     print(f"{'dnet-tui':>20} | {cost:>17.1f} | {size / count * 1000:>16.0f}", flush=True)
     rest, _size = _spent(node, None)
     with tempfile.TemporaryDirectory() as folder:

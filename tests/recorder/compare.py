@@ -18,14 +18,14 @@ def difference(row: dict[str, Any]) -> str:
     engine = stand_in(row)
     found = compiled(row["argv"], engine, surroundings(FILES, row["api"]))
     if not isinstance(found, Compiled):
-        sentence = " / ".join(f"{e.sentence} [{e.flag}]" for e in found)
+        sentence = " / ".join(f"{e.message} [{e.flag}]" for e in found)
         if row["writes"]:
             return f"we refuse: {sentence}\n   sent: {json.dumps(row['writes'])[:200]}"
         if "error" not in row:
             return f"we refuse, it did nothing: {sentence}"
         # We read each value as its flag is read; the CLI reads some of them later, and then tells the reason alone.
         error = row["error"].lower()
-        same = any(text[:40].lower() in error for e in found for text in (e.sentence, _reason(e.sentence)))
+        same = any(text[:40].lower() in error for e in found for text in (e.message, _reason(e.message)))
         return "" if same else f"WORDS ours:   {sentence}\n   theirs: {row['error']}"
     if "error" in row and not row["writes"]:
         return f"it refuses: {row['error']}\n   we send: {json.dumps([s.as_json() for s in found.writes])[:200]}"

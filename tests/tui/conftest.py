@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.tui.stage import Unhurried
-from tui.frame import hearing
+from tui.frame import input_guard
 
 
 @pytest.fixture(autouse=True)
@@ -19,4 +19,4 @@ def _own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture(autouse=True)
 def _unhurried(monkeypatch: pytest.MonkeyPatch) -> None:
     """Tests of what haste does have a clock of their own."""
-    monkeypatch.setattr(hearing, "KeyClock", Unhurried)
+    monkeypatch.setattr(input_guard, "KeyClock", Unhurried)

@@ -17,18 +17,18 @@ from backends.fake.demo_routes import DemoRoutes
 from backends.model import Changes, Event, Key, Kind, Link, LinkState, Snapshot
 from backends.model.load import Load
 from backends.routes import RouteSource
-from backends.traffic.book import TrafficBook
-from backends.watcher.reports import Process
+from backends.traffic.connections import ConnectionTable
+from backends.watcher.reports import ProcessInfo
 from tests.unit.actions.support import swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
-from tui.app import DnetApp, Look
+from tui.app import Appearance, DnetApp
 from tui.config import AlarmSettings
-from tui.frame.hearing import KeyClock, Later
+from tui.frame.input_guard import KeyClock, ScheduledCall
 from tui.frame.session import ContextRow, Session
-from tui.look.tokens import Choice, detect
-from tui.places import Place
+from tui.locations import Location
+from tui.look.tokens import ColorMode, detect
 from tui.tables.registry import TABLES
 
 NOW = 1_700_000_000.0
@@ -43,11 +43,11 @@ class Unhurried(KeyClock):
     def now(self) -> float:
         return self.at
 
-    def typed(self, event: events.Event) -> float:
+    def event_time(self, event: events.Event) -> float:
         self.at += 1.0
         return self.at
 
-    def later(self, seconds: float, call: Callable[[], None]) -> Later:
+    def call_later(self, seconds: float, call: Callable[[], None]) -> ScheduledCall:
         return asyncio.get_running_loop().call_soon(call)
 
 
@@ -61,10 +61,10 @@ class ByHand(KeyClock):
     def now(self) -> float:
         return self.at
 
-    def typed(self, event: events.Event) -> float:
+    def event_time(self, event: events.Event) -> float:
         return self.at
 
-    def later(self, seconds: float, call: Callable[[], None]) -> Later:
+    def call_later(self, seconds: float, call: Callable[[], None]) -> ScheduledCall:
         due = (self.at + seconds, call)
         self._due.append(due)
         return SimpleNamespace(cancel=lambda: self._due.remove(due))
@@ -121,10 +121,10 @@ class FakeCluster:
         self.started = self.closed = False
         self.retries = self.refreshes = 0
         self._listeners: list[Callable[[Changes], None]] = []
-        self.traffic = TrafficBook()
+        self.traffic = ConnectionTable()
         self.past: dict[str, list[Load]] = {}
 
-    def processes(self, container_id: str) -> Sequence[tuple[Process, float]]:
+    def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         return ()
 
     def history(self, name: str) -> Sequence[Load]:
@@ -238,7 +238,7 @@ class FakeComposer:
         self.made.append(session)
         return session
 
-    def theme(self, name: str) -> Choice:
+    def theme(self, name: str) -> ColorMode:
         return detect({}, theme=name, color="truecolor")
 
     def contexts(self) -> Sequence[ContextRow]:
@@ -249,7 +249,7 @@ def make_app(
     snapshot: Snapshot | None = None,
     *,
     view: str = "services",
-    look: Look | None = None,
+    look: Appearance | None = None,
     demo_if_none: bool = False,
     keys: dict[str, Sequence[str]] | None = None,
     problems: Sequence[str] = (),
@@ -261,7 +261,13 @@ def make_app(
     made = Session(cluster=cluster, context=session.pop("context", "default"), clock=clock, **session)
     keymap = Keymap(actions_for(TABLES), keys)
     return DnetApp(
-        made, FakeComposer(), keymap, start=Place(view), look=look, demo_if_none=demo_if_none, problems=problems
+        made,
+        FakeComposer(),
+        keymap,
+        start=Location(view),
+        appearance=look,
+        demo_if_none=demo_if_none,
+        problems=problems,
     )
 
 

@@ -21,8 +21,8 @@ from tests.tui.test_app_start import shows, until
 from tui.app import DnetApp
 from tui.config import AlarmSettings
 from tui.screens import alarms
-from tui.screens.alarms import AlarmWatch
-from tui.widgets.table import STILL
+from tui.screens.alarms import AlarmWatcher
+from tui.widgets.table import JUMP_GUARD
 
 WORKER = Key(Kind.NODE, "w2")
 
@@ -40,23 +40,23 @@ class Stage:
         self.app, self.pilot, self.time = app, pilot, time
 
     @property
-    def watch(self) -> AlarmWatch:
+    def watch(self) -> AlarmWatcher:
         return self.app.main.alarms
 
     async def at(self, seconds: float, state: str) -> None:
         """The worker is in a state then, and the alarms look at it."""
         self.time[0] = NOW + seconds
         cluster_of(self.app).change(swarm(state), Changes(keys=frozenset({WORKER})))
-        self.watch.look()
+        self.watch.check()
         await self.pilot.pause(0.05)
 
     async def ring(self) -> None:
         """The worker goes down, and the alarm rings."""
         await self.at(20, "down")
         await self.at(30, "down")
-        if self.app.main.place.view == "alarms":
+        if self.app.main.location.view == "alarms":
             await until(self.pilot, lambda: self.app.main.page.targets == (WORKER,))
-            await asyncio.sleep(STILL + 0.05)  # the cursor went to the new row: no key acts on it at once
+            await asyncio.sleep(JUMP_GUARD + 0.05)  # the cursor went to the new row: no key acts on it at once
 
     async def see(self, text: str) -> None:
         await until(self.pilot, shows(self.app, text))
@@ -88,15 +88,15 @@ async def test_a_message_stays_until_a_key_and_leads_there() -> None:
         assert s.app.main.toast.text == "worker-2: its engine does not answer the managers   ! goes there"
         # THEN one key leads to it
         await s.press("!")
-        assert (s.app.main.place.view, s.app.main.page.targets) == ("nodes", (WORKER,))
+        assert (s.app.main.location.view, s.app.main.page.targets) == ("nodes", (WORKER,))
         assert not s.app.main.toast.text
         # WHEN no message is there THEN the same key opens the list
         await s.press("!")
-        assert s.app.main.place.view == "alarms"
+        assert s.app.main.location.view == "alarms"
 
 
 async def test_figures_ring_though_nothing_else_changes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(alarms, "LOOK", 0.01)
+    monkeypatch.setattr(alarms, "CHECK_INTERVAL", 0.01)
     async with stage() as s:
         await s.at(20, "ready")
         full = replace(swarm("ready"), load={"w2": NodeLoad(at=NOW, disk=100, disk_free=1)})
@@ -112,16 +112,16 @@ async def test_a_kill_rings_that_was_heard_while_the_engine_was_away() -> None:
         cluster.events.kept.append(
             Event(time=NOW + 100, type="container", action="oom", id="c1", name="cache", node_id="w1")
         )
-        s.watch.look()
+        s.watch.check()
         cluster.link(state=LinkState.LIVE)
-        s.watch.look()
-        assert [(alarm.rule, alarm.name) for alarm in s.watch.state.rung] == [("memory", "cache")]
+        s.watch.check()
+        assert [(alarm.rule, alarm.name) for alarm in s.watch.state.fired] == [("memory", "cache")]
 
 
 async def test_an_alarm_takes_no_unread_message_away() -> None:
     async with stage() as s:
         # GIVEN an error that nobody has read
-        s.app.main.say("The update of web failed.", bad=True)
+        s.app.main.show_message("The update of web failed.", bad=True)
         await s.ring()
         # THEN both are there
         assert s.app.main.toast.text.startswith("The update of web failed.\nworker-2: ")
@@ -149,15 +149,15 @@ async def test_the_list_opens_at_the_alarm_that_rang_last_until_it_was_seen() ->
     async with stage("alarms") as s:
         # GIVEN a list that was left at an old alarm, in an order of its own
         await s.press("N", "home", "3")
-        old = s.app.main.past.of_view("alarms").cursor
+        old = s.app.main.nav.last_in_view("alarms").cursor
         assert old is not None
         # WHEN another one rings THEN the list opens there, and its keys are about that
         await s.ring()
         await s.press(*":alarms", "enter")
-        assert (s.app.main.page.targets, s.app.main.place.sort) == ((WORKER,), "what")
+        assert (s.app.main.page.targets, s.app.main.location.sort) == ((WORKER,), "what")
         # AND once it was seen, the list opens where it was left
         await s.press("home", "3", *":alarms", "enter")
-        assert s.app.main.place.cursor == old
+        assert s.app.main.location.cursor == old
 
 
 async def test_a_mute_that_outlasts_its_alarm_is_said() -> None:
@@ -193,7 +193,7 @@ async def test_muted_for_good_is_written_into_the_configuration(
         await s.at(40, "ready")
         await s.at(200, "down")
         await s.at(220, "down")
-        assert s.watch.state.rung == ()
+        assert s.watch.state.fired == ()
 
 
 async def test_what_cannot_be_written_is_muted_until_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -224,7 +224,7 @@ async def test_the_users_command_gets_the_alarm_on_its_input(tmp_path: Path) -> 
 
 
 async def test_a_command_that_hangs_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tui.screens.alarms.LIMIT", 0.2)
+    monkeypatch.setattr("tui.screens.alarms.COMMAND_TIMEOUT", 0.2)
     async with stage(command=("/bin/sleep", "1000")) as s:
         await s.ring()
         await until(s.pilot, lambda: bool(s.watch.state.failures))

@@ -115,7 +115,7 @@ async def test_another_session_leaves_what_was_asked_in_the_first() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        answer = asyncio.create_task(YesNo.answered(app.main, "Go on?", ("There is a reason.",), "goes on"))
+        answer = asyncio.create_task(YesNo.ask(app.main, "Go on?", ("There is a reason.",), "goes on"))
         await until(pilot, shows(app, "There is a reason."))
         # WHEN another context is chosen THEN the question is gone, and the answer is no
         app.use_context("prod-eu")
@@ -156,7 +156,7 @@ async def test_an_action_that_fails_is_said_and_the_app_lives() -> None:
     app = make_app()
     async with app.run_test(size=(100, 30)) as pilot:
         await until(pilot, shows(app, "Services"))
-        app.main.failed("scale", RuntimeError("the [roof] is \x1b[31moff"))
+        app.main.report_error("scale", RuntimeError("the [roof] is \x1b[31moff"))
         # THEN the toast says so, cleaned, until a key
         await until(pilot, shows(app, "scale failed: the [roof] is ␛[31moff."))
         await pilot.press("j")

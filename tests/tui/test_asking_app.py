@@ -14,7 +14,7 @@ from textual.pilot import Pilot
 
 from backends.api import Completed, ExecRequest, ExecSession
 from backends.errors import Unreachable
-from backends.joining.ways import Ways
+from backends.joining.connector import HostConnector
 from backends.model import Changes, Key, Kind
 from backends.ssh.questions import YES, Question
 from backends.ssh.report import LinkPhase, Reach
@@ -23,15 +23,15 @@ from tests.tui.stage import ByHand, cluster_of, live, make_app, screen_text
 from tests.unit.ssh import reach_world as world
 from tui.app import DnetApp
 from tui.config_nodes import NodeMappings
-from tui.frame import hearing
-from tui.frame.questions import QuestionDesk
+from tui.frame import input_guard
+from tui.frame.questions import QuestionQueue
 
 
 @dataclass
 class FakeNodes:
     """Implements ``backends.api.Nodes``: how each node stands is what the test says."""
 
-    desk: QuestionDesk
+    desk: QuestionQueue
     standing: dict[str, Reach] = field(default_factory=lambda: {n: s[1] for n, s in world.STANDING.items()})
     tried: list[str] = field(default_factory=list)
     mapped: list[Mapping[str, NodeMapping]] = field(default_factory=list)
@@ -43,7 +43,7 @@ class FakeNodes:
     def waiting(self) -> tuple[tuple[Question, int], ...]:
         return tuple((question, 1) for question in self.desk.waiting)
 
-    def ways(self) -> Ways:
+    def ways(self) -> HostConnector:
         raise Unreachable("No machine is reached from a test.")
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
@@ -70,7 +70,7 @@ class FakeNodes:
 
 def stage(view: str = "nodes", config: Path | None = None) -> tuple[DnetApp, FakeNodes]:
     """The app on the swarm of ``reach_world``."""
-    desk = QuestionDesk()
+    desk = QuestionQueue()
     store = NodeMappings(config, {}) if config is not None else None
     app = make_app(live(world.snapshot()), view=view, desk=desk, mappings=store, clock=lambda: world.NOW)
     nodes = FakeNodes(desk)
@@ -90,7 +90,7 @@ async def until(pilot: Pilot[Any], app: DnetApp, *texts: str) -> str:
 
 def boxed(app: DnetApp) -> bool:
     """Tells whether keys go to the box."""
-    return app.main.box.has_keys
+    return app.main.dialog.has_keys
 
 
 async def told(pilot: Pilot[Any], app: DnetApp) -> None:
@@ -105,7 +105,7 @@ async def test_a_question_that_came_by_itself_waits_for_its_key() -> None:
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "worker-10")
         # GIVEN a passphrase that is wanted
-        asking = asyncio.create_task(nodes.desk.ask(world.PASSPHRASE))
+        asking = asyncio.create_task(nodes.desk.fetch(world.PASSPHRASE))
         await told(pilot, app)
         # THEN row 0 says so, and the keys still go to the list
         await until(pilot, app, "1 login waits  A opens", "waits for a passphrase")
@@ -131,7 +131,7 @@ async def test_a_question_that_came_by_itself_waits_for_its_key() -> None:
 async def test_tab_goes_from_the_box_to_the_list_and_A_back() -> None:
     app, nodes = stage()
     async with app.run_test(size=(160, 48)) as pilot:
-        asking = asyncio.create_task(nodes.desk.ask(world.PASSWORD))
+        asking = asyncio.create_task(nodes.desk.fetch(world.PASSWORD))
         await told(pilot, app)
         await pilot.press("A")
         await until(pilot, app, "Password of")
@@ -159,7 +159,7 @@ async def test_what_the_user_asked_for_opens_at_once() -> None:
         # WHEN a node is tried by hand, and its key turns out to be unknown
         await pilot.press("t")
         assert nodes.tried == ["n6"]
-        asking = asyncio.create_task(nodes.desk.ask(world.HOST_KEY))
+        asking = asyncio.create_task(nodes.desk.fetch(world.HOST_KEY))
         await told(pilot, app)
         # THEN the box opens by itself, Cancel has the focus, and enter refuses
         await until(pilot, app, "Unknown host key", world.NEW)
@@ -171,7 +171,7 @@ async def test_what_the_user_asked_for_opens_at_once() -> None:
 async def test_an_unknown_key_is_trusted_only_when_confirmed() -> None:
     app, nodes = stage()
     async with app.run_test(size=(80, 24)) as pilot:
-        asking = asyncio.create_task(nodes.desk.ask(world.HOST_KEY))
+        asking = asyncio.create_task(nodes.desk.fetch(world.HOST_KEY))
         await told(pilot, app)
         await pilot.press("A")
         await until(pilot, app, "Unknown host key", world.NEW, "Trust and connect")
@@ -192,22 +192,22 @@ async def test_a_changed_key_has_no_way_past_it() -> None:
         await pilot.press("K")
         text = await until(pilot, app, "has changed", world.OLD, world.NEW)
         assert "Trust" not in text
-        assert [button.act for button in app.main.box.content.buttons()] == ["cancel", "copy"]  # type: ignore[union-attr]
+        assert [button.act for button in app.main.dialog.content.buttons()] == ["cancel", "copy"]  # type: ignore[union-attr]
         await pilot.press("enter")
-        assert app.main.box.content is None
+        assert app.main.dialog.content is None
         assert nodes.tried == []
 
 
 async def test_a_question_that_nobody_wants_any_more_closes_its_box() -> None:
     app, nodes = stage()
     async with app.run_test(size=(160, 48)) as pilot:
-        asking = asyncio.create_task(nodes.desk.ask(world.PASSPHRASE))
+        asking = asyncio.create_task(nodes.desk.fetch(world.PASSPHRASE))
         await told(pilot, app)
         await pilot.press("A")
         await until(pilot, app, "Passphrase of")
         asking.cancel()
         await pilot.pause(0.1)
-        assert app.main.box.content is None
+        assert app.main.dialog.content is None
 
 
 async def test_a_service_asks_in_which_replica() -> None:
@@ -249,7 +249,7 @@ async def test_a_replica_that_is_gone_is_not_taken_for_another() -> None:
         await until(pilot, app, "3 replicas run")
         # GIVEN the cursor on the second, which ends
         await pilot.press("down")
-        box = app.main.box.content
+        box = app.main.dialog.content
         chosen = box._choice[box._row]  # type: ignore[union-attr]
         known = cluster.snapshot
         left = {id: one for id, one in known.containers.items() if one.key != chosen.key}
@@ -265,7 +265,7 @@ async def test_a_replica_that_is_gone_is_not_taken_for_another() -> None:
 
 async def test_what_is_typed_for_a_shell_chooses_no_replica(monkeypatch: pytest.MonkeyPatch) -> None:
     clock = ByHand()
-    monkeypatch.setattr(hearing, "KeyClock", lambda: clock)
+    monkeypatch.setattr(input_guard, "KeyClock", lambda: clock)
     app, _ = stage("services")
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "web")
@@ -288,7 +288,7 @@ async def test_a_login_that_a_shell_needs_does_not_take_what_is_typed_for_the_sh
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     clock = ByHand()
-    monkeypatch.setattr(hearing, "KeyClock", lambda: clock)
+    monkeypatch.setattr(input_guard, "KeyClock", lambda: clock)
     app, nodes = stage()
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "worker-6")
@@ -297,7 +297,7 @@ async def test_a_login_that_a_shell_needs_does_not_take_what_is_typed_for_the_sh
         await pilot.pause(0.1)
         # GIVEN a shell whose node wants a password while its first line is being typed
         await pilot.press("x", *"redis")
-        asking = asyncio.create_task(nodes.desk.ask(world.PASSWORD))
+        asking = asyncio.create_task(nodes.desk.fetch(world.PASSWORD))
         await told(pilot, app)
         await until(pilot, app, "Password of")
         await pilot.press(*"-cli", "enter")
@@ -307,7 +307,7 @@ async def test_a_login_that_a_shell_needs_does_not_take_what_is_typed_for_the_sh
         clock.pass_by(1)
         await pilot.press(*"secret", "enter")
         assert await asking == "secret"
-        assert await app.main.typed_ahead.all(app.post_behind_keys) == b"redis-cli\r"
+        assert await app.main.typed_ahead.drain(app.enqueue_key) == b"redis-cli\r"
 
 
 async def test_a_shell_that_waits_for_its_node_is_given_up_by_esc() -> None:

@@ -28,9 +28,9 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import DnetApp
 from tui.frame.session import Mark, Session
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.change.flow import ChangeCallbacks
-from tui.screens.change.prompts import Confirm
+from tui.screens.change.prompts import ConfirmPrompt
 from tui.tables.registry import TABLES
 
 
@@ -92,7 +92,7 @@ async def stage(
     async with FakeServer("demo") as server:
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         session = Session(cluster=EngineCluster(engine), context="lab", mark=mark, journal=journal, readonly=readonly)
-        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Place(view))
+        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=(120, 40)) as pilot:
             made = Stage(app, pilot, server)
             await made.see(FIRST_SEEN.get(view, "worker-1"))
@@ -107,7 +107,7 @@ async def test_what_only_adds_is_done_at_once_and_followed_to_its_end() -> None:
         await s.see("webapp1 scaled from 3 to 5 in ")
         assert s.replicas("webapp1") == 5
         assert s.outcomes == ["done"]
-        assert s.app.main._underway.sent == []
+        assert s.app.main._active_changes.sent == []
 
 
 async def test_several_pasted_commands_are_done_one_after_the_other() -> None:
@@ -150,7 +150,7 @@ async def test_what_follows_is_not_begun_on_another_engine() -> None:
         await s.pilot.press("enter")
         await s.see("Scale webapp1?")
         # WHEN another session is shown while the first is done
-        asked = cast(Confirm, s.app.main.prompt_pane.asked)
+        asked = cast(ConfirmPrompt, s.app.main.prompt_pane.prompt)
         s.app.main.session = replace(s.app.main.session, context="another")
         asked.answer(True)
         # THEN the second is done nowhere, and that is said
@@ -207,7 +207,7 @@ async def test_an_image_that_no_registry_knows_and_what_restarts_are_one_questio
         await s.pilot.press("y")
         await s.until(lambda: "webapp:9" in s.spec("webapp1")["TaskTemplate"]["ContainerSpec"]["Image"], "the image")
         assert not s.app.main.prompt_pane.is_open
-        assert not s.app.main.box.has_keys
+        assert not s.app.main.dialog.has_keys
 
 
 async def test_a_warning_comes_once_when_the_change_is_taken(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -222,7 +222,7 @@ async def test_a_warning_comes_once_when_the_change_is_taken(monkeypatch: pytest
         # GIVEN a registry that does not answer, and an error that nobody has read
         s.server.faults.set("/distribution", "error")
         toast = s.app.main.toast
-        toast.say("Unread.")
+        toast.show_message("Unread.")
         # WHEN two services are created
         s.app.main.change(*(f"docker service create --name {one} hshar/webapp:9" for one in "ab"), targets=())
         # THEN the warning stands beside the error before the first one runs
@@ -250,11 +250,11 @@ async def test_while_it_converges_its_tasks_are_kept_fresh_on_any_page() -> None
         # GIVEN a page that shows no services
         await s.line("docker service scale webapp1=4")
         # WHEN the engine has taken the change
-        await s.until(lambda: any(one.goals for one in s.app.main._underway.sent), "a change under way")
+        await s.until(lambda: any(one.goals for one in s.app.main._active_changes.sent), "a change under way")
         # THEN what it is judged by is wanted too
         known = s.app.session.cluster.snapshot.services
         id = next(service.id for service in known.values() if service.name == "webapp1")
-        seen = replace(s.app.main.page.interest, load=True, traffic=True, processes="a", kept=frozenset("b"))
+        seen = replace(s.app.main.page.interest, load=True, traffic=True, processes="a", visible=frozenset("b"))
         read = s.app.main.change_flow.with_goals(seen)
         assert id in read.services
         # AND all that is on screen
@@ -395,7 +395,7 @@ async def test_the_row_goes_when_the_answer_comes() -> None:
         # WHEN it does not get an answer THEN the row goes, and the line is back with the reason
         s.server.faults.clear()
         await s.gone("asking the engine for webapp1 … ")
-        assert s.app.main.prompt_pane.asked is None or "Scale webapp1?" in screen_text(s.app)
+        assert s.app.main.prompt_pane.prompt is None or "Scale webapp1?" in screen_text(s.app)
 
 
 async def test_what_was_asked_of_one_engine_is_not_asked_about_at_another() -> None:
@@ -407,7 +407,7 @@ async def test_what_was_asked_of_one_engine_is_not_asked_about_at_another() -> N
         # WHEN another one is looked at THEN it is given up
         s.app.use_demo()
         await s.see("cancelled, nothing was sent")
-        assert s.app.main.prompt_pane.asked is None
+        assert s.app.main.prompt_pane.prompt is None
 
 
 async def test_a_form_hears_that_it_was_given_up() -> None:
@@ -430,7 +430,7 @@ async def test_who_leaves_is_told_of_a_change_that_is_being_watched_and_stays_by
     async with stage() as s:
         # GIVEN a rollout that goes on
         await s.line("scale webapp1=5")
-        await s.until(lambda: any(one.goals for one in s.app.main._underway.sent), "a change under way")
+        await s.until(lambda: any(one.goals for one in s.app.main._active_changes.sent), "a change under way")
         s.server.faults.set("/tasks", "hang")
         # WHEN one quits
         await s.pilot.press("ctrl+q")
@@ -475,7 +475,7 @@ async def test_what_was_not_sent_is_dropped_when_one_leaves_and_that_is_said() -
         await s.pilot.press("ctrl+q")
         # THEN it is dropped, and never asked about once more
         await s.see("docker service scale webapp1=1: not sent, and dropped.")
-        await s.until(lambda: s.app.main._underway.planned == [], "the end of it")
+        await s.until(lambda: s.app.main._active_changes.planned == [], "the end of it")
         await s.pilot.press("escape")
         await s.gone("Quit?")
         assert s.app.is_running

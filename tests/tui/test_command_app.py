@@ -111,7 +111,7 @@ async def test_a_line_is_opened_in_its_form() -> None:
             await pilot.pause()
             if "cache" in screen_text(app):
                 break
-        assert app.main.place.view == "form"
+        assert app.main.location.view == "form"
         assert "cache" in screen_text(app)
         assert not app.main.command.is_open
 

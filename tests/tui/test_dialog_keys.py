@@ -15,28 +15,28 @@ import pytest
 from textual import events
 
 import tui.screens
-from backends.change.cli.flag_error import FilePlace, FlagError
+from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
 from backends.files.writing import Overwrite
 from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
-from tui.screens.box import Box, Content
-from tui.screens.change.file_error import FileError
-from tui.screens.change.leaving import Leaving
-from tui.screens.change.network_connect import ConnectBox
-from tui.screens.change.network_held import HeldBox
-from tui.screens.change.network_prune import PruneBox
-from tui.screens.change.node_box import availability_box
-from tui.screens.change.plan_box import DryRun, PlanContent
-from tui.screens.change.prompts import Confirm
-from tui.screens.entering import HelperQuestion
-from tui.screens.form.conflict import ConflictContent
+from tui.screens.change.file_error import FileErrorDialog
+from tui.screens.change.network_connect import ConnectDialog
+from tui.screens.change.network_in_use import NetworkInUseDialog
+from tui.screens.change.network_prune import PruneDialog
+from tui.screens.change.node_dialog import availability_dialog
+from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
+from tui.screens.change.prompts import ConfirmPrompt
+from tui.screens.change.quitting import QuitPrompt
+from tui.screens.dialog import Dialog, DialogWidget
+from tui.screens.form.conflict import ConflictDialog
+from tui.screens.helper_consent import HelperConsentDialog
 from tui.screens.join.anyway import JoinAnyway
-from tui.screens.overwrite import OverwriteQuestion
+from tui.screens.overwrite import OverwriteDialog
 from tui.screens.picker import ReplicaPicker
-from tui.screens.questions import HostKeyContent, KeysContent, SecretContent
+from tui.screens.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.screens.yes_no import YesNo
 
 #: Keys that open dialogs, and all others but ``y``, ``n`` and those that move the focus.
@@ -56,18 +56,18 @@ def subclasses(base: type) -> Iterator[type]:
         yield from subclasses(subclass)
 
 
-async def dialogs(s: Stage) -> list[Callable[[], Content | YesNo]]:
+async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
     """A factory for each kind of dialog."""
     screen = s.app.main
     request = parse_line("docker service rm webapp1")
     assert isinstance(request, Request)
-    prepared = await screen.change_flow.changer.prepare(request, meant=())
+    prepared = await screen.change_flow.changer.prepare(request, expected=())
     assert isinstance(prepared, Prepared)
     networks = await survey(screen.cluster)
     snapshot = networks.snapshot
     service = next(service for service in snapshot.services.values() if service.name == "webapp1")
     network = next(network for network in snapshot.networks.values() if network.name == "myoverlaynetwork")
-    node = next(iter(screen.moment.snapshot.nodes.values()))
+    node = next(iter(screen.ctx.snapshot.nodes.values()))
     stub: Any = SimpleNamespace(name="x", rows=(), kind="password", echo=False, fingerprint="", tools=None)
     stub.now = stub
 
@@ -75,23 +75,23 @@ async def dialogs(s: Stage) -> list[Callable[[], Content | YesNo]]:
 
     return [
         lambda: YesNo(screen, "Go on?", ("Something.",), "goes on", ignore),
-        lambda: Confirm(screen, prepared.plan, ignore),
-        lambda: Leaving(screen, ("A change.",), ()),
-        lambda: PlanContent(screen, prepared, False, ignore),
-        lambda: DryRun(screen, prepared, ignore),
-        lambda: OverwriteQuestion(screen, Overwrite(("/a",)), "web", False, ignore),
-        lambda: PruneBox(screen, networks),
-        lambda: HeldBox(screen, network, networks),
-        lambda: ConnectBox(screen, service.key),
-        lambda: availability_box(screen, (node.key,)),
-        lambda: FileError(screen, FlagError("", "Wrong."), FilePlace("-", 1), ignore),
-        lambda: ConflictContent(screen, stub, "", ignore),
-        lambda: HelperQuestion(screen, (), ignore, without=True),
+        lambda: ConfirmPrompt(screen, prepared.plan, ignore),
+        lambda: QuitPrompt(screen, ("A change.",), ()),
+        lambda: PlanDialog(screen, prepared, False, ignore),
+        lambda: DryRunDialog(screen, prepared, ignore),
+        lambda: OverwriteDialog(screen, Overwrite(("/a",)), "web", False, ignore),
+        lambda: PruneDialog(screen, networks),
+        lambda: NetworkInUseDialog(screen, network, networks),
+        lambda: ConnectDialog(screen, service.key),
+        lambda: availability_dialog(screen, (node.key,)),
+        lambda: FileErrorDialog(screen, FlagError("", "Wrong."), FilePosition("-", 1), ignore),
+        lambda: ConflictDialog(screen, stub, "", ignore),
+        lambda: HelperConsentDialog(screen, (), ignore, optional=True),
         lambda: JoinAnyway(screen, stub, ignore),
         lambda: ReplicaPicker(screen, service.key, (), stub),
-        lambda: HostKeyContent(screen.asking, stub),
-        lambda: SecretContent(screen.asking, stub),
-        lambda: KeysContent(screen, node),
+        lambda: UnknownHostKeyDialog(screen.prompts, stub),
+        lambda: SecretDialog(screen.prompts, stub),
+        lambda: HostKeysDialog(screen, node),
     ]
 
 
@@ -99,43 +99,43 @@ def answers(s: Stage, dialog: Any, *keys: str) -> list[bool]:
     """Opens a dialog with the focus on its first button, presses keys, and returns the answers that it got."""
     screen, given = s.app.main, list[bool]()
     if isinstance(dialog, YesNo):
-        dialog._hear = given.append
+        dialog._on_answer = given.append
         screen.prompt_pane.open(dialog)
     else:
         yes = dialog.yes
         dialog.at, dialog.chosen = dialog.fields, lambda act: given.append(act == yes)
-        screen.box.open(dialog)
+        screen.dialog.open(dialog)
     for key in keys:
         screen.on_key(events.Key(key, None))
     screen.prompt_pane.close()
-    screen.box.close()
+    screen.dialog.close()
     return given
 
 
 async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in pkgutil.walk_packages([str(Path(tui.screens.__file__).parent)], "tui.screens."):
         importlib.import_module(module.name)
-    monkeypatch.setattr(Box, "again", lambda self: None)
-    monkeypatch.setattr(Box, "fit", lambda self: None)
+    monkeypatch.setattr(DialogWidget, "redraw", lambda self: None)
+    monkeypatch.setattr(DialogWidget, "fit", lambda self: None)
     async with stage() as s:
         main = s.app.main
         for name in ("copy", "call", "go", "edit_command"):
             monkeypatch.setattr(main, name, lambda *_: None)
-        monkeypatch.setattr(main.hearing, "if_pressed_anew", lambda call: call())
+        monkeypatch.setattr(main.input_guard, "call_if_fresh_press", lambda call: call())
         hints: list[str] = []
         monkeypatch.setattr(main, "hint", hints.append)
         factories = await dialogs(s)
         # GIVEN all dialogs there are; one that adds only texts to YesNo has its keys
-        special = {*subclasses(Content), *(kind for kind in subclasses(YesNo) if kind.press is not YesNo.press)}
+        special = {*subclasses(Dialog), *(kind for kind in subclasses(YesNo) if kind.press is not YesNo.press)}
         missing = {kind.__name__ for kind in special - {type(factory()) for factory in factories}}
         assert missing == NO_DIALOGS, "add the new dialog to dialogs()"
         for factory in factories:
             dialog = factory()
             name = type(dialog).__name__
             # THEN y confirms, where there is something to confirm, and is shown
-            confirms = not isinstance(dialog, KeysContent)
+            confirms = not isinstance(dialog, HostKeysDialog)
             assert answers(s, dialog, "y") == ([True] if confirms else []), name
-            assert ("y" in dict(dialog.all_keys() if isinstance(dialog, Content) else dialog.keys())) == confirms, name
+            assert ("y" in dict(dialog.all_keys() if isinstance(dialog, Dialog) else dialog.keys())) == confirms, name
             # AND n, esc and ^c decline
             for key in ("n", "escape", "ctrl+c"):
                 assert answers(s, factory(), key) == [False], (name, key)

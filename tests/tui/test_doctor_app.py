@@ -8,12 +8,12 @@ import pytest
 
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_trace_app import app_at
-from tui.places import Place
+from tui.locations import Location
 
 
 async def test_findings_have_a_mend_and_are_on_the_overview(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    app = app_at(Place("doctor"))
+    app = app_at(Location("doctor"))
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop_web names shop_redis"))
         # WHEN the cursor is on one THEN its mend is below, and can be copied

@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from backends.inside.entrance import Entered, Way
+from backends.inside.probes import NodeAccess, PrivilegeMethod
 from tests.tui.stage import ByHand, cluster_of, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.app import DnetApp
-from tui.frame import hearing
-from tui.headless.entering import entered
-from tui.screens.entering import enter
+from tui.frame import input_guard
+from tui.headless.probes import start_probes
+from tui.screens.helper_consent import prepare_node_access
 
 
 @dataclass
@@ -25,10 +25,14 @@ class FakeInside:
     wanting: bool = True
     looks: list[tuple[str, ...]] = field(default_factory=list)
 
-    async def look(self, node_ids: Iterable[str]) -> tuple[Entered, ...]:
+    async def look(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
         self.looks.append(tuple(node_ids))
-        lost = Entered("n3", problem="the host key has changed: it is not connected")
-        return Entered("n1", Way.ROOT), Entered("n2", problem="not root", wants_helper=self.wanting), lost
+        lost = NodeAccess("n3", problem="the host key has changed: it is not connected")
+        return (
+            NodeAccess("n1", PrivilegeMethod.ROOT),
+            NodeAccess("n2", problem="not root", needs_helper=self.wanting),
+            lost,
+        )
 
 
 def stage(**session: object) -> tuple[DnetApp, FakeInside]:
@@ -45,11 +49,11 @@ async def test_the_answer_decides_once(
     monkeypatch: pytest.MonkeyPatch, keys: list[str], goes_on: bool, helpers: bool | None
 ) -> None:
     clock = ByHand()
-    monkeypatch.setattr(hearing, "KeyClock", lambda: clock)
+    monkeypatch.setattr(input_guard, "KeyClock", lambda: clock)
     app, inside = stage()
     async with app.run_test(size=(80, 24)) as pilot:
         # GIVEN nodes of which one needs a helper
-        asking = asyncio.create_task(enter(app.main, ["n1", "n2", "n3"]))
+        asking = asyncio.create_task(prepare_node_access(app.main, ["n1", "n2", "n3"]))
         await until(pilot, shows(app, "Start a helper on"))
         # THEN the box says so, what it amounts to, and what is left out
         for words in ("Start a helper on", "amounts to root", "left out", "host key has changed", "nothing is pulled"):
@@ -61,30 +65,30 @@ async def test_the_answer_decides_once(
         assert (await asking, inside.helpers) == (goes_on, helpers)
         if helpers is not None:
             # THEN it is not asked again
-            assert await enter(app.main, ["n2"])
-            assert app.main.box.content is None
+            assert await prepare_node_access(app.main, ["n2"])
+            assert app.main.dialog.content is None
 
 
 async def test_nothing_is_asked_where_no_helper_may_or_need_run() -> None:
     # GIVEN a read-only session THEN no helper is offered
     app, inside = stage(readonly=True)
     async with app.run_test(size=(80, 24)):
-        assert await enter(app.main, ["n2"])
-        assert (app.main.box.content, inside.helpers) == (None, None)
+        assert await prepare_node_access(app.main, ["n2"])
+        assert (app.main.dialog.content, inside.helpers) == (None, None)
     # GIVEN a node that is entered without THEN there is no question
     app, inside = stage()
     inside.wanting = False
     async with app.run_test(size=(80, 24)):
-        assert await enter(app.main, ["n2"])
-        assert (app.main.box.content, inside.helpers) == (None, None)
+        assert await prepare_node_access(app.main, ["n2"])
+        assert (app.main.dialog.content, inside.helpers) == (None, None)
 
 
 async def test_scripts_are_told_what_would_let_them_in(capsys: pytest.CaptureFixture[str]) -> None:
     # GIVEN a script without --allow-helper WHEN it enters nodes
     app, _ = stage()
-    found = await entered(cluster_of(app), ["n1", "n2", "n3"])
+    found = await start_probes(cluster_of(app), ["n1", "n2", "n3"])
     # THEN it knows who is in, and stderr says why the others are not
-    assert [one.way for one in found] == [Way.ROOT, None, None]
+    assert [one.method for one in found] == [PrivilegeMethod.ROOT, None, None]
     said = capsys.readouterr().err.splitlines()
     helper = "--allow-helper starts a helper container there, which amounts to root on it."
     assert said[0] == f"dnet-tui: n2 could not be asked: not root. {helper}"

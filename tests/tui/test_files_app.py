@@ -77,11 +77,11 @@ async def test_esc_goes_from_the_text_of_a_file_back_to_its_row(columns: int) ->
         await s.pilot.press("escape")
         # THEN the list has them, in the same folder and row, and o copies that file
         await s.until(lambda: s.app.main.page.pane == "list", "the list")
-        assert s.app.main.place.argument == "/etc"
-        assert s.app.main.place.cursor == file_key("hostname")
+        assert s.app.main.location.argument == "/etc"
+        assert s.app.main.location.cursor == file_key("hostname")
         # WHEN it is pressed again THEN the folder is left
         await s.pilot.press("escape")
-        await s.until(lambda: s.app.main.place.argument != "/etc", "the folder above")
+        await s.until(lambda: s.app.main.location.argument != "/etc", "the folder above")
 
 
 async def test_a_file_is_edited_and_a_change_made_meanwhile_is_shown(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -131,7 +131,7 @@ async def test_a_copy_into_a_folder_is_listed_there(tmp_path: Path) -> None:
         # THEN it is in the list, and the copy below it, though the image has no program at all
         await s.until(lambda: screen_text(s.app).count("logo.svg") > 1, "the file")
         # THEN it is under the cursor
-        await s.until(lambda: s.app.main.place.cursor == file_key("logo.svg"), "the cursor")
+        await s.until(lambda: s.app.main.location.cursor == file_key("logo.svg"), "the cursor")
         await s.line(f"docker cp cert-watcher:/logo.svg {tmp_path}/back")
         await s.until((tmp_path / "back").exists, "the copy")
         assert (tmp_path / "back").read_text() == "<svg/>"

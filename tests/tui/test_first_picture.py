@@ -42,7 +42,7 @@ sys.exit(main(sys.argv[2:]))
 #: The feed lists nothing until the file ``list`` is there; keys wait for it for so many polls.
 _LATE_FEED = """
 import asyncio, os, sys
-from backends.state.feed.asking import Asker
+from backends.state.feed.fetcher import Asker
 from tui.start import takeover
 takeover._FEED_POLLS, list_now = {polls}, Asker._list
 async def list_late(*arguments):

@@ -21,7 +21,7 @@ from tests.tui.stage import NoEngine, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.change.world import world
 from tui.app import DnetApp
-from tui.forms.registry import form_place
+from tui.forms.registry import form_location
 from tui.screens.form.page import FormPage
 
 STORED: dict[str, Any] = {
@@ -96,11 +96,11 @@ async def test_a_service_is_made_in_few_keys(size: tuple[int, int]) -> None:
         assert render(changes.asked[0]) == "docker service create --name shop nginx"
         assert "asking the engine" in screen_text(app)
         # WHEN the engine took it
-        outcome = Outcome(changes.asked[0], OutcomeState.DONE, "Done.", answers=({"ID": "s-db"},))
+        outcome = Outcome(changes.asked[0], OutcomeState.DONE, "Done.", responses=({"ID": "s-db"},))
         changes.on.done(outcome)
         # THEN the list is there with it under the cursor
-        await until(pilot, lambda: app.main.place.view == "services")
-        await until(pilot, lambda: app.main.place.cursor == Key(Kind.SERVICE, "s-db"))
+        await until(pilot, lambda: app.main.location.view == "services")
+        await until(pilot, lambda: app.main.location.cursor == Key(Kind.SERVICE, "s-db"))
 
 
 async def test_escape_goes_from_the_checks_to_the_fields() -> None:
@@ -264,8 +264,8 @@ async def test_an_edit_begins_from_what_is_stored_and_sends_what_differs() -> No
         assert changes.read == STORED
         # WHEN the engine took it THEN the list is there with the service under the cursor
         changes.on.done(Outcome(changes.asked[0], OutcomeState.DONE, "Done."))
-        await until(pilot, lambda: app.main.place.view == "services")
-        assert app.main.place.cursor == Key(Kind.SERVICE, "s-web")
+        await until(pilot, lambda: app.main.location.view == "services")
+        assert app.main.location.cursor == Key(Kind.SERVICE, "s-web")
 
 
 async def test_an_edit_keeps_the_name_of_a_service_that_is_removed() -> None:
@@ -274,16 +274,14 @@ async def test_an_edit_keeps_the_name_of_a_service_that_is_removed() -> None:
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         key = Key(Kind.SERVICE, "s-web")
-        app.main.go(form_place("service-edit", key))
+        app.main.go(form_location("service-edit", key))
         await until(pilot, shows(app, "web › edit"))
         # WHEN somebody removes it
         cluster = cluster_of(app)
         services = {id: service for id, service in cluster.snapshot.services.items() if id != "s-web"}
         snapshot = replace(cluster.snapshot, services=MappingProxyType(services))
         cluster.change(snapshot, Changes(keys=frozenset({key})))
-        await until(
-            pilot, lambda: page(app).form is not None and "s-web" not in page(app).form.moment.snapshot.services
-        )
+        await until(pilot, lambda: page(app).form is not None and "s-web" not in page(app).form.ctx.snapshot.services)
         # THEN the title still has its name
         await pilot.pause()
         assert "web › edit" in screen_text(app)
@@ -389,7 +387,7 @@ async def test_a_read_only_session_opens_no_form() -> None:
         # WHEN a new service is asked for THEN it is refused, with the reason
         await pilot.press("n")
         await until(pilot, shows(app, "read-only"))
-        assert app.main.place.view == "services"
+        assert app.main.location.view == "services"
 
 
 async def _to(pilot: Any, app: DnetApp, id: str) -> None:
@@ -436,17 +434,17 @@ async def test_a_network_that_is_not_there_is_made_on_the_way() -> None:
         await pilot.press("end", *"end", "ctrl+s")
         await until(pilot, lambda: bool(changes.asked))
         assert render(changes.asked[-1]) == "docker network create --driver overlay backend"
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", answers=({"Id": "n-new"},)))
+        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         # THEN one is back where it was wanted, and it is taken
         await until(pilot, shows(app, "docker service create --name cache --network backend nginx"))
-        assert app.main.place.argument == "service-create"
+        assert app.main.location.argument == "service-create"
         form = page(app).form
         assert form is not None
         assert form.field is not None
         assert form.field.name == "network"
         # AND the way back from there leads to the list
         await pilot.press("escape")
-        await until(pilot, lambda: app.main.place.view == "services")
+        await until(pilot, lambda: app.main.location.view == "services")
 
 
 async def test_what_was_begun_of_a_network_before_another_one_was_created_is_there_after_it() -> None:
@@ -454,7 +452,7 @@ async def test_what_was_begun_of_a_network_before_another_one_was_created_is_the
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(form_place("network-create"))
+        app.main.go(form_location("network-create"))
         await until(pilot, shows(app, "new network"))
         await pilot.press(*"older", "escape")
         await until(pilot, shows(app, "━━ Services ━"))
@@ -465,10 +463,10 @@ async def test_what_was_begun_of_a_network_before_another_one_was_created_is_the
         # WHEN that one is made
         await pilot.press("ctrl+s")
         await until(pilot, lambda: bool(changes.asked))
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", answers=({"Id": "n-new"},)))
+        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         await until(pilot, shows(app, "docker service create --network back nginx"))
         # THEN the draft is as it was
-        app.main.go(form_place("network-create"))
+        app.main.go(form_location("network-create"))
         await until(pilot, shows(app, "docker network create older"))
 
 
@@ -484,17 +482,17 @@ async def test_a_line_that_names_no_network_makes_it_and_goes_on() -> None:
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         await pilot.press("escape")
         await until(pilot, lambda: app.main.command.text == "service create --network back")
-        assert app.main.place.view == "services"
+        assert app.main.location.view == "services"
         # WHEN it is made THEN the line goes on behind the name
         await pilot.press("tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         await pilot.press("ctrl+s")
         await until(pilot, lambda: bool(changes.asked))
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", answers=({"Id": "n-new"},)))
+        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         await until(pilot, lambda: app.main.command.is_open)
         await pilot.press(*"nginx")
         assert app.main.command.text == "service create --network back nginx"
-        assert app.main.place.view == "services"
+        assert app.main.location.view == "services"
 
 
 async def half_fill(app: DnetApp, pilot: Any) -> None:
@@ -544,7 +542,7 @@ async def test_a_draft_of_an_edit_is_put_over_what_is_there_now(tmp_path: Path) 
     app, _ = staged(journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(form_place("service-edit", Key(Kind.SERVICE, "s-web")))
+        app.main.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
         await until(pilot, lambda: page(app).form is not None and page(app).form.gathered.original is not None)
         page(app).form.set("IMAGE", ("shop/web:2",))
         await pilot.press("end")
@@ -553,7 +551,7 @@ async def test_a_draft_of_an_edit_is_put_over_what_is_there_now(tmp_path: Path) 
     cluster_of(app).engine = cast(Any, Engine({**STORED, "Mode": {"Replicated": {"Replicas": 7}}}))
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(form_place("service-edit", Key(Kind.SERVICE, "s-web")))
+        app.main.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
         await until(pilot, lambda: page(app).form is not None and page(app).form.touched)
         # THEN the draft's image stands beside the replicas of now
         values = page(app).form.values

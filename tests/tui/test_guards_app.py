@@ -47,7 +47,7 @@ async def test_the_line_shows_the_direction(words: str, sentence: str) -> None:
 async def test_the_first_change_without_the_configuration_is_asked_about_once() -> None:
     async with stage() as s:
         s.app.main.config_missing = True
-        await s.until(lambda: bool(s.app.main.moment.snapshot.containers), "the container to copy into")
+        await s.until(lambda: bool(s.app.main.ctx.snapshot.containers), "the container to copy into")
         for line in ("cp /etc/hostname webapp1:/tmp/a", "scale webapp1=5"):
             await s.line(line)
             await s.see("Make changes without your guards?")

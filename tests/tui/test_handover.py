@@ -117,7 +117,7 @@ async def test_the_leave_key_leaves_and_what_was_typed_before_it_is_sent(termina
     # WHEN the person types ctrl+] behind some text
     os.write(person, b"sleep 9\r\x1drest")
     # THEN the loan ends, the text before it was sent, the key and the rest were not
-    assert await task == HandoverEnd(left=True)
+    assert await task == HandoverEnd(detached=True)
     assert shell.typed == b"sleep 9\r"
 
 

@@ -8,7 +8,7 @@ from tests.tui.stage import NOW, FakeCluster, live
 from tui.frame.header import header
 from tui.frame.session import Session
 from tui.frame.tally import Counts
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.bar import BarItem, place_items
 from tui.text.span import plain
 
@@ -17,7 +17,7 @@ BAD = (("down", "err", 1),)
 
 def shown(counts: Counts, width: int) -> str:
     session = Session(cluster=FakeCluster(live()), context="demo", demo=True, readonly=True)
-    found = header(Moment(live(), NOW), session, counts, width)
+    found = header(RenderContext(live(), NOW), session, counts, width)
     left = [BarItem(piece.row, piece.act, piece.drop) for piece in found.left]
     right = [BarItem(piece.row, piece.act, piece.drop) for piece in found.right]
     return "".join(plain(one.item.row) for one in place_items(left, right, width))

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from textual.geometry import Region
 
 from tests.tui.widget_app import WidgetApp, screen_text
-from tui.look.tokens import Choice, palette
+from tui.look.tokens import ColorMode, palette
 from tui.text.bar import BarItem, place_items
 from tui.text.fit import line_width
 from tui.text.rule import rule_line
@@ -60,7 +60,7 @@ def test_a_rule_is_as_wide_as_it_must_be(left: str, right: str, width: int, acti
     if width >= 8:
         assert line_width(row) == width
     # THEN painted, it always is
-    assert Painter(palette(Choice())).strip(row, width).cell_length == width
+    assert Painter(palette(ColorMode())).strip(row, width).cell_length == width
 
 
 @pytest.mark.parametrize(
@@ -153,7 +153,7 @@ async def test_ascii_is_a_switch_of_the_painter() -> None:
 
 
 def test_a_strip_is_made_once_and_is_the_same_object() -> None:
-    painter = Painter(palette(Choice()))
+    painter = Painter(palette(ColorMode()))
     row = words("abc")
     assert painter.strip(row, 10) is painter.strip(words("abc"), 10)
     assert painter.painted == 1
@@ -161,7 +161,7 @@ def test_a_strip_is_made_once_and_is_the_same_object() -> None:
 
 
 def test_strips_are_not_kept_for_ever() -> None:
-    painter = Painter(palette(Choice()))
+    painter = Painter(palette(ColorMode()))
     for number in range(10_000):
         painter.strip(words(str(number)), 10)
     assert len(painter._strips) <= 2048
@@ -170,7 +170,7 @@ def test_strips_are_not_kept_for_ever() -> None:
 @settings(deadline=None)
 @given(st.text(max_size=20), st.integers(0, 30), st.booleans())
 def test_a_painted_row_has_exactly_its_width(text: str, width: int, ascii: bool) -> None:
-    painter = Painter(palette(Choice()), ascii)
+    painter = Painter(palette(ColorMode()), ascii)
     for edge in (None, ("▕", "line")):
         strip = painter.strip(((text, "err"),), width, "on_sel", edge)
         assert strip.cell_length == width

@@ -12,7 +12,7 @@ from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_nav_app import row
 from tui.app import DnetApp
-from tui.places import Place
+from tui.locations import Location
 from tui.widgets import table
 
 
@@ -63,7 +63,7 @@ async def test_the_load_key_goes_to_the_busiest() -> None:
 async def test_figures_sort_rows_also_where_something_always_happens() -> None:
     app = make_app(machine(), view="services")
     async with app.run_test(size=(80, 24)) as pilot:
-        app.main.go(Place("containers", sort="cpu"))
+        app.main.go(Location("containers", sort="cpu"))
         measured(app, one=1.0, two=20.0, red=98.0)
         await until(pilot, lambda: "red" in row(app, 4))
         # WHEN new figures come in one frame with a change of another container THEN the busiest is on top
@@ -106,9 +106,9 @@ async def test_an_untouched_cursor_is_on_the_busiest_again_after_another_page() 
         measured(app, one=1.0, two=20.0, red=98.0)
         await until(pilot, lambda: row(app, 4).startswith("▌ red"))
         await pilot.press("5")
-        await until(pilot, lambda: app.main.place.view == "networks")
+        await until(pilot, lambda: app.main.location.view == "networks")
         measured(app, one=1.0, two=99.0, red=3.0)
-        app.main.go(Place("top"))
+        app.main.go(Location("top"))
         await until(pilot, lambda: row(app, 4).startswith("▌ two"))
 
 
@@ -130,5 +130,5 @@ async def test_pages_with_figures_have_them_read_and_others_do_not() -> None:
         await until(pilot, lambda: cluster.watched and cluster.watched[-1].load)
         await pilot.press("5")
         await until(pilot, lambda: not cluster.watched[-1].load)
-        app.main.go(Place("grid"))  # its filter compares them
+        app.main.go(Location("grid"))  # its filter compares them
         await until(pilot, lambda: cluster.watched[-1].load)

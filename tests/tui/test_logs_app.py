@@ -285,7 +285,7 @@ async def test_coming_back_to_a_log_shows_what_was_chosen_of_it() -> None:
         await until(pilot, shows(app, "status=502 db"))
         page = app.main.page
         assert isinstance(page, LogsPage)
-        page.choose(frozenset({"web.1"}))
+        page.select_replicas(frozenset({"web.1"}))
         # WHEN it is searched
         await pilot.press("/", *"status>499", "enter")
         # THEN only the hits that are shown count, and the key that hides the rest is named

@@ -10,13 +10,13 @@ from tui.actions.registry import actions_for
 from tui.app import DnetApp
 from tui.demo import DemoCluster, DemoTransport
 from tui.frame.session import Session
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES
 
 
 async def test_e_tells_which_names_are_wrong_and_what_mends_them() -> None:
     session = Session(cluster=DemoCluster(DemoTransport("demo"), SdkEngine), context="demo", demo=True)
-    app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Place("services", filter="shop_web"))
+    app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location("services", filter="shop_web"))
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:"))
         # WHEN the names of a service are asked for

@@ -15,7 +15,7 @@ from tests.tui.test_app_start import shows, until
 from tests.unit.actions.support import WEB
 from tui.actions.registry import CALLED
 from tui.app import DnetApp
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
 
 
@@ -53,7 +53,7 @@ async def test_a_container_is_described_though_none_was_listed_so_far() -> None:
         await until(pilot, shows(app, "web.1"))
         cluster = cluster_of(app)
         # WHEN it is gone into
-        app.main.go(Place("describe", (Key(Kind.TASK, "task-web-1"), Key(Kind.CONTAINER, "ctr-web-1"))))
+        app.main.go(Location("describe", (Key(Kind.TASK, "task-web-1"), Key(Kind.CONTAINER, "ctr-web-1"))))
         # THEN the containers are asked for, and nothing is said to be gone
         await until(pilot, lambda: any(Kind.CONTAINER in one.kinds for one in cluster.watched))
         assert "Removed." not in screen_text(app)
@@ -115,7 +115,7 @@ async def test_a_filter_narrows_while_it_is_typed_and_esc_gives_it_up() -> None:
         # WHEN esc is pressed, THEN all are there again
         await pilot.press("escape")
         await until(pilot, lambda: "of 2" not in row(app, 2))
-        assert app.main.place.view == "services"
+        assert app.main.location.view == "services"
 
 
 async def test_text_is_pasted_into_the_filter() -> None:
@@ -269,7 +269,7 @@ async def test_a_deleted_object_does_not_take_the_place_with_it() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(Place("tasks", (WEB,)))
+        app.main.go(Location("tasks", (WEB,)))
         await until(pilot, shows(app, "› web › tasks"))
         from dataclasses import replace
 

@@ -19,16 +19,16 @@ async def test_no_key_of_a_view_fails(view: str) -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
         main = app.main
-        actions = [one for one in main.keymap.here(view=view) if one.keys and one.id not in LEFT_OUT]
+        actions = [one for one in main.keymap.actions_in(view=view) if one.keys and one.id not in LEFT_OUT]
         # WHEN each of its keys is pressed, and one comes back after each
         for action in actions:
-            main.go(main.past.of_view(view))
+            main.go(main.nav.last_in_view(view))
             main.press(action.keys[0])
             await pilot.pause(0)
             main.command.close()
             main.prompt_pane.close()
-            main.box.close()
-            main.filtering.end()
+            main.dialog.close()
+            main.filter_input.end()
             main.press("escape")
         # THEN the frame still stands
         await until(pilot, shows(app, ": command  ? help"))

@@ -12,11 +12,11 @@ from tui.frame import tabs, titles
 from tui.frame.history import LIMIT, History
 from tui.frame.layout import DETAIL_SIZES, layout, list_areas
 from tui.frame.line_edit import LineEdit
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.panes import regions_of
 from tui.text.span import plain
 
-TASKS = Place("tasks", (WEB,))
+TASKS = Location("tasks", (WEB,))
 
 
 # History
@@ -24,52 +24,52 @@ TASKS = Place("tasks", (WEB,))
 
 def test_walking_back_and_forth_comes_to_the_same_places() -> None:
     # GIVEN three places
-    past = History(Place("overview"))
-    past.go(Place("services"))
+    past = History(Location("overview"))
+    past.go(Location("services"))
     past.go(TASKS)
     # WHEN one walks back twice and forward once
-    assert past.walk(-1) == Place("services")
-    assert past.walk(-1) == Place("overview")
+    assert past.walk(-1) == Location("services")
+    assert past.walk(-1) == Location("overview")
     assert past.walk(-1) is None
     # THEN each place is met again, and there is an end
-    assert past.walk(1) == Place("services")
+    assert past.walk(1) == Location("services")
 
 
 def test_going_somewhere_new_forgets_what_was_forward() -> None:
     # GIVEN a place that was walked back from
-    past = History(Place("overview"))
-    past.go(Place("services"))
+    past = History(Location("overview"))
+    past.go(Location("services"))
     past.walk(-1)
     # WHEN one goes elsewhere
-    past.go(Place("nodes"))
+    past.go(Location("nodes"))
     # THEN there is nothing forward
     assert past.walk(1) is None
 
 
 def test_a_view_is_found_as_it_was_left() -> None:
     # GIVEN services with a filter, and a drill-down from there
-    past = History(Place("services"))
-    past.amend(Place("services", filter="web", cursor=WEB))
+    past = History(Location("services"))
+    past.amend(Location("services", filter="web", cursor=WEB))
     past.go(TASKS)
     # WHEN the view is asked for, THEN filter and cursor are there and the drill-down is not
-    assert past.of_view("services") == Place("services", filter="web", cursor=WEB)
-    assert past.of_view("tasks") == Place("tasks")
+    assert past.last_in_view("services") == Location("services", filter="web", cursor=WEB)
+    assert past.last_in_view("tasks") == Location("tasks")
 
 
 @pytest.mark.parametrize(
     ("steps", "up"),
     [
-        ([Place("services"), TASKS], Place("services")),
-        ([Place("services"), Place("nodes"), TASKS], Place("nodes")),
-        ([Place("services"), TASKS, Place("describe", (WEB, Key(Kind.TASK, "t")))], TASKS),
-        ([Place("services"), Place("help", argument="services")], Place("services")),
-        ([Place("services"), Place("nodes")], None),
-        ([Place("services"), Place("journal")], Place("services")),
-        ([Place("journal")], Place("overview")),
-        ([TASKS], Place("services", cursor=WEB)),
+        ([Location("services"), TASKS], Location("services")),
+        ([Location("services"), Location("nodes"), TASKS], Location("nodes")),
+        ([Location("services"), TASKS, Location("describe", (WEB, Key(Kind.TASK, "t")))], TASKS),
+        ([Location("services"), Location("help", argument="services")], Location("services")),
+        ([Location("services"), Location("nodes")], None),
+        ([Location("services"), Location("journal")], Location("services")),
+        ([Location("journal")], Location("overview")),
+        ([TASKS], Location("services", cursor=WEB)),
     ],
 )
-def test_up_is_where_one_came_from(steps: list[Place], up: Place | None) -> None:
+def test_up_is_where_one_came_from(steps: list[Location], up: Location | None) -> None:
     # GIVEN a way
     past = History(steps[0])
     for step in steps[1:]:
@@ -80,11 +80,11 @@ def test_up_is_where_one_came_from(steps: list[Place], up: Place | None) -> None
 
 def test_history_does_not_grow_without_end() -> None:
     # WHEN very many places are seen
-    past = History(Place("overview"))
+    past = History(Location("overview"))
     for number in range(LIMIT * 3):
-        past.go(Place("services", filter=str(number)))
+        past.go(Location("services", filter=str(number)))
     # THEN only the newest are kept, and the present one is the last
-    assert past.place.filter == str(LIMIT * 3 - 1)
+    assert past.location.filter == str(LIMIT * 3 - 1)
     assert sum(1 for _ in iter(lambda: past.walk(-1), None)) == LIMIT - 1
 
 
@@ -217,7 +217,7 @@ def test_the_path_names_every_step() -> None:
     # WHEN one is at the tasks of a service
     assert plain(titles.path(swarm(), TASKS, "Tasks")) == "Services › web › tasks"
     # THEN the last step is where one is; without a drill-down it is the title
-    assert plain(titles.path(swarm(), Place("tasks"), "Tasks")) == "Tasks"
+    assert plain(titles.path(swarm(), Location("tasks"), "Tasks")) == "Tasks"
 
 
 def test_the_filter_stands_where_it_is_typed() -> None:

@@ -25,7 +25,7 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import DnetApp
 from tui.frame.session import Mark, Session
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES
 
 
@@ -71,8 +71,8 @@ class Stage:
         snapshot = self.app.session.cluster.snapshot
         things: list[Any] = [*snapshot.containers.values(), *snapshot.networks.values()]
         key = next(thing.key for thing in things if thing.name == name)
-        place = self.app.main.place
-        self.app.main.go(Place(place.view, place.scope, cursor=key), replace=True)
+        place = self.app.main.location
+        self.app.main.go(Location(place.view, place.scope, cursor=key), replace=True)
 
     def network(self, name: str, host: str = "") -> dict[str, Any] | None:
         world = self.server.world
@@ -105,7 +105,7 @@ async def stage(
         first, far = (SdkEngine(transport_for(EndpointSpec(f"unix://{one.socket_path}"))) for one in (server, other))
         cluster = EngineCluster(first, routes=DemoRoutes)
         session = Session(cluster=cluster, context="lab", mark=mark, readonly=readonly)
-        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Place(view))
+        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=size) as pilot:
             made = Stage(app, pilot, server)
             await made.see("registry-cache" if view == "containers" else "myoverlaynetwork")
@@ -143,7 +143,7 @@ async def test_a_container_is_connected_with_an_alias_and_an_address_and_detache
         end = s.ends("manager-1", "registry-cache")["myoverlaynetwork"]
         assert (end["IPAddress"], end["Aliases"]) == ("10.0.9.200", ["cache"])
         # WHEN it is detached among its networks
-        s.app.main.go(Place("networks", (_key(s, "registry-cache"),)))
+        s.app.main.go(Location("networks", (_key(s, "registry-cache"),)))
         await s.until(lambda: "10.0.9.0/24" in screen_text(s.app), "its networks")
         s.cursor("myoverlaynetwork")
         await s.press("ctrl+d")
@@ -167,7 +167,7 @@ async def test_a_selected_network_stays_selected_when_the_nodes_answer() -> None
         # GIVEN a network selected in the list
         await s.press("down")
         # WHEN the answers of the nodes come THEN tab takes it all the same
-        await s.app.main.box.content._look()
+        await s.app.main.dialog.content._look()
         await s.press("tab")
         await s.see("docker network connect myoverlaynetwork registry-cache")
 
@@ -294,7 +294,7 @@ async def test_a_read_only_session_connects_removes_and_prunes_nothing() -> None
             await s.press(*keys)
             await s.until(lambda: "only" in screen_text(s.app).splitlines()[1] + _toast(s), "why not")
             await s.press("escape")
-        assert s.app.main.box.content is None
+        assert s.app.main.dialog.content is None
         assert s.journal() == []
 
 
@@ -320,7 +320,7 @@ async def test_an_overlay_is_made_by_the_form_after_its_subnet_was_mended() -> N
         assert made is not None
         assert made["Driver"] == "overlay"
         # THEN the list is shown with it under the cursor
-        await s.until(lambda: s.app.main.place.view == "networks", "the list")
+        await s.until(lambda: s.app.main.location.view == "networks", "the list")
 
 
 def _snapshot(s: Stage) -> Any:
@@ -383,7 +383,7 @@ async def test_a_pasted_line_fills_the_form_that_connects() -> None:
         await s.press("ctrl+s")
         await s.until(lambda: "myoverlaynetwork" in s.ends("manager-2", "adminer"), "the endpoint")
         assert s.ends("manager-2", "adminer")["myoverlaynetwork"]["Aliases"] == ["adm"]
-        await s.until(lambda: s.app.main.place.view == "endpoints", "its endpoints")
+        await s.until(lambda: s.app.main.location.view == "endpoints", "its endpoints")
 
 
 async def test_addresses_are_counted_when_a_container_comes_and_goes() -> None:

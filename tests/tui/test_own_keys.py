@@ -10,10 +10,10 @@ from tests.tui.stage import live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_form_app import Sender, page, staged
 from tests.unit.change.world import world
-from tui.actions.keys.own import MODES
+from tui.actions.keys.modes import MODES
 from tui.app import DnetApp
 from tui.forms.model import Form
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.own_keys import OwnKeysPage
 
 
@@ -47,7 +47,7 @@ async def test_everything_that_is_declared_for_a_page_is_done(view: str) -> None
     app = make_app(live(world()), view="nodes")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
-        app.main.go(Place(view, (Key(Kind.NODE, "n-1"),) if view == "reach" else ()))
+        app.main.go(Location(view, (Key(Kind.NODE, "n-1"),) if view == "reach" else ()))
         await until(pilot, lambda: view in app.main.pages and app.main.page.ready)
         # WHEN its declared actions are laid beside what it does THEN none lacks, and none is there for nothing
         shown = app.main.page
@@ -63,15 +63,15 @@ async def test_the_tokens_answer_to_keys_that_were_moved() -> None:
     assert [clash.text for clash in app.main.keymap.clashes] == ["E is taken by settings in Tokens."]
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
-        app.main.go(Place("tokens"))
+        app.main.go(Location("tokens"))
         await until(pilot, shows(app, "F7 join"))
         # WHEN ^s is pressed THEN nothing is done: there is nothing to save or send
         await pilot.press("ctrl+s")
-        assert app.main.place.view == "tokens"
+        assert app.main.location.view == "tokens"
         assert "saved" not in screen_text(app)
         # WHEN the moved key is pressed THEN machines can join
         await pilot.press("f7")
-        await until(pilot, lambda: app.main.place.view == "join")
+        await until(pilot, lambda: app.main.location.view == "join")
 
 
 @pytest.mark.parametrize("width", [80, 120, 160])
@@ -135,7 +135,7 @@ async def test_what_one_types_in_is_left_also_when_the_way_back_is_a_letter() ->
         # WHEN esc is pressed THEN the list is back, and the footer had said so
         assert "esc leave" in screen_text(app).splitlines()[-1]
         await pilot.press("escape", "escape")
-        await until(pilot, lambda: app.main.place == Place("services") or app.main.place.view == "services")
+        await until(pilot, lambda: app.main.location == Location("services") or app.main.location.view == "services")
 
 
 async def test_a_look_at_help_forgets_nobody_who_waits_for_the_form() -> None:
@@ -155,7 +155,7 @@ async def test_a_look_at_help_forgets_nobody_who_waits_for_the_form() -> None:
         # THEN the line goes on once the network is made
         await pilot.press("ctrl+s")
         await until(pilot, lambda: bool(changes.asked))
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", answers=({"Id": "n-new"},)))
+        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         await until(pilot, lambda: app.main.command.is_open)
 
 

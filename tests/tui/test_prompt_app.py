@@ -81,8 +81,8 @@ async def test_a_prompt_goes_over_into_the_form() -> None:
     async with app.run_test(size=(80, 24)) as pilot:
         await on_web(pilot)
         await pressed(pilot, "s", "5", "ctrl+e")
-        assert app.main.place.view == "form"
-        assert app.main.place.scope == (live(world()).services["s-web"].key,)
+        assert app.main.location.view == "form"
+        assert app.main.location.scope == (live(world()).services["s-web"].key,)
         assert not app.main.prompt_pane.is_open
 
 

@@ -14,9 +14,9 @@ from backends.change.run.changer import Changer
 from backends.errors import Unreachable
 from tests.tui.stage import ByHand, screen_text
 from tests.tui.test_changing_app import Stage, stage
-from tui.frame import hearing
+from tui.frame import input_guard
 from tui.screens import shell
-from tui.screens.change.prompts import Confirm
+from tui.screens.change.prompts import ConfirmPrompt
 
 RESTART = "Restart webapp1?"
 
@@ -25,7 +25,7 @@ RESTART = "Restart webapp1?"
 def clock(monkeypatch: pytest.MonkeyPatch) -> ByHand:
     """Time passes only where the test says so."""
     made = ByHand()
-    monkeypatch.setattr(hearing, "KeyClock", lambda: made)
+    monkeypatch.setattr(input_guard, "KeyClock", lambda: made)
     return made
 
 
@@ -53,7 +53,7 @@ def restarted(s: Stage) -> bool:
 
 
 def asked(s: Stage) -> bool:
-    return isinstance(s.app.main.prompt_pane.asked, Confirm)
+    return isinstance(s.app.main.prompt_pane.prompt, ConfirmPrompt)
 
 
 async def test_a_restart_is_confirmed_by_y_and_never_by_its_own_key(clock: ByHand) -> None:
@@ -106,12 +106,12 @@ async def test_the_rest_of_a_typed_answer_does_not_reach_the_list(clock: ByHand,
         await on_webapp1(s)
         await s.pilot.press("r")
         await s.see(RESTART)
-        place = s.app.main.place
+        place = s.app.main.location
         clock.pass_by(1)
         await s.pilot.press(*typed, "enter")
         await s.until(lambda: restarted(s) or s.outcomes == ["cancelled"], "the answer")
         assert restarted(s) == (typed != "no")
-        assert s.app.main.place == place
+        assert s.app.main.location == place
         assert not s.app.main.has_keys_elsewhere
 
 
@@ -144,7 +144,7 @@ async def test_the_enter_of_a_line_held_down_does_not_answer_its_plan(clock: ByH
             await s.pilot.press("enter")
             clock.pass_by(0.04)
         clock.pass_by(1)
-        assert s.app.main.box.has_keys
+        assert s.app.main.dialog.has_keys
         # WHEN enter is pressed anew THEN that is Cancel
         await s.pilot.press("enter")
         clock.pass_by(0.2)
@@ -244,9 +244,9 @@ async def test_what_is_typed_for_a_shell_never_reaches_the_list(opens: asyncio.E
         assert screen.opening_shell
         # WHEN its first line is typed THEN it is kept for it, in order
         await s.pilot.press(*"redis-cli", "enter", "up")
-        assert await screen.typed_ahead.all(s.app.post_behind_keys) == b"redis-cli\r\x1b[A"
+        assert await screen.typed_ahead.drain(s.app.enqueue_key) == b"redis-cli\r\x1b[A"
         # WHEN it does not open THEN what was typed is dropped, and that is said
-        screen.typed_ahead.begin()
+        screen.typed_ahead.start()
         await s.pilot.press(*"rm", "enter")
         opens.set()
         await s.see("keys typed for the shell were dropped")
@@ -281,14 +281,14 @@ async def test_esc_on_an_error_takes_only_the_error_away() -> None:
         # WHEN esc is pressed THEN the filter stays
         await s.pilot.press("escape")
         await s.gone("this session is read-only")
-        assert s.app.main.place.filter == "webapp1"
+        assert s.app.main.location.filter == "webapp1"
         await s.pilot.press("escape")
-        assert s.app.main.place.filter == ""
+        assert s.app.main.location.filter == ""
 
 
 async def test_an_error_that_comes_under_typing_stays_until_it_can_be_seen(clock: ByHand) -> None:
     async with stage() as s:
-        s.app.main.say("It went wrong.", bad=True)
+        s.app.main.show_message("It went wrong.", bad=True)
         await s.pilot.press("j", "k")
         await s.see("It went wrong.")
         clock.pass_by(1)
@@ -308,8 +308,8 @@ async def test_a_filter_typed_while_a_link_hung_is_kept_with_its_enter() -> None
         # GIVEN a filter that is being typed WHEN its rest comes in one piece with the enter THEN that is one
         await s.pilot.press("slash")
         s.app.post_message(events.Paste("observe_grafana\r"))
-        await s.until(lambda: not s.app.main.filtering.on, "the end of typing")
-        assert s.app.main.place.filter == "observe_grafana"
+        await s.until(lambda: not s.app.main.filter_input.active, "the end of typing")
+        assert s.app.main.location.filter == "observe_grafana"
 
 
 @pytest.mark.parametrize(
@@ -344,7 +344,7 @@ async def test_a_message_covers_neither_a_question_nor_a_line() -> None:
         main = s.app.main
         await s.line("restart webapp1")
         await s.see("Restart webapp1?")
-        main.say("Something came meanwhile.", bad=True)
+        main.show_message("Something came meanwhile.", bad=True)
         await s.see("Something came meanwhile.")
         rows = screen_text(s.app).splitlines()
         at = {text: next(y for y, row in enumerate(rows) if text in row) for text in ("came meanwhile", "Restart web")}

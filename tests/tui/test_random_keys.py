@@ -64,14 +64,14 @@ class Witness:
     def look(self) -> None:
         """Before a key: reads the rows of the list from the screen, as they stand there."""
         main = self.s.app.main
-        over = main.command.is_open or main.prompt_pane.is_open or main.box.has_keys
+        over = main.command.is_open or main.prompt_pane.is_open or main.dialog.has_keys
         if over or main.page.page_id != "list":
             return  # what is open is for what was seen when it was
         rows = [row for row in screen_text(self.s.app).splitlines() if row[:1] == "▌" or row[1:2] == "◆"]
         marked = [row for row in rows if row[1:2] == "◆"]
         names = {row[2:].split()[0] for row in marked or rows if row[2:].strip() and " is gone" not in row}
-        known = main.moment.snapshot
-        things = {"services": known.services, "nodes": known.nodes}.get(main.past.place.view, {})
+        known = main.ctx.snapshot
+        things = {"services": known.services, "nodes": known.nodes}.get(main.nav.location.view, {})
         self.meant = frozenset(thing.key for thing in things.values() if thing.name in names)  # type: ignore[attr-defined]
 
     def plans(self, prepared: Prepared, named: frozenset[Key]) -> None:
@@ -109,12 +109,12 @@ async def test_whatever_is_sent_is_for_what_was_seen(monkeypatch: pytest.MonkeyP
         witness = Witness(s)
         engine = s.app.main.cluster.engine
         assert isinstance(engine, SdkEngine)
-        prepare, take, call = Changer.prepare, Changer.take, SdkEngine.call
+        prepare, take, call = Changer.prepare, Changer.submit, SdkEngine.call
         taking: list[Prepared] = []
 
         async def prepares(self: Changer, request: Any, *more: Any, **rest: Any) -> Any:
             words = set(witness_line.split())
-            known = s.app.main.moment.snapshot.services.values()
+            known = s.app.main.ctx.snapshot.services.values()
             named = frozenset(one.key for one in known if any(one.name == word.partition("=")[0] for word in words))
             found = await prepare(self, request, *more, **rest)
             if isinstance(found, Prepared):
@@ -138,14 +138,14 @@ async def test_whatever_is_sent_is_for_what_was_seen(monkeypatch: pytest.MonkeyP
             return await call(self, method, path, **rest)
 
         monkeypatch.setattr(Changer, "prepare", prepares)
-        monkeypatch.setattr(Changer, "take", takes)
+        monkeypatch.setattr(Changer, "submit", takes)
         monkeypatch.setattr(SdkEngine, "call", calls)
         pressed, witness_line, churning = 0, "", False
         trail: list[str] = []
         while pressed < KEYS:
             weights, hands = zip(*HANDS, strict=True)
             hand: Sequence[str] = dice.choices(hands, weights)[0]
-            if s.app.main.past.place.view not in ("services", "nodes") and dice.random() < 0.7:
+            if s.app.main.nav.location.view not in ("services", "nodes") and dice.random() < 0.7:
                 hand = ("escape", "3", "down")
             for key in hand:
                 witness.look()

@@ -21,9 +21,9 @@ async def test_the_next_start_offers_to_finish_or_undo(
     desk: Desk, monkeypatch: pytest.MonkeyPatch, key: str, way: str, size: tuple[int, int]
 ) -> None:
     for name in ("one", "two"):
-        await desk.changer.take(await desk.prepare(f"service create -d --name {name} --replicas 0 nginx"))
+        await desk.changer.submit(await desk.prepare(f"service create -d --name {name} --replicas 0 nginx"))
     prepared = await desk.prepare("service scale -d one=1 two=1")
-    await Interruption(desk, monkeypatch, 2, arrives=False).kill(desk.changer.take(prepared))
+    await Interruption(desk, monkeypatch, 2, arrives=False).kill(desk.changer.submit(prepared))
     records = desk.path.parent / "unfinished"
     engine = SdkEngine(transport_for(EndpointSpec(f"unix://{desk.server.socket_path}")))
     app = make_app(cluster=EngineCluster(engine), journal=desk.path, clock=desk.changer.now)

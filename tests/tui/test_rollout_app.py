@@ -17,7 +17,7 @@ from tests.tui.stage import cluster_of, everything, live, make_app, screen_text
 from tests.tui.test_app_start import until
 from tests.unit.state import rollout_world as rollouts
 from tui.app import DnetApp
-from tui.places import Place
+from tui.locations import Location
 
 SERVICE = Key(Kind.SERVICE, "s-api")
 assert STAGE_NOW < rollouts.NOW
@@ -87,8 +87,8 @@ async def test_a_rollout_is_gone_into_and_left_running(size: tuple[int, int]) ->
         # AND b leads back, the rollout going on
         await pilot.press("b")
         await pilot.pause()
-        assert app.main.place.view == "rollouts"
-        assert app.main.place.cursor == SERVICE
+        assert app.main.location.view == "rollouts"
+        assert app.main.location.cursor == SERVICE
 
 
 async def test_the_cursor_begins_at_what_failed_and_its_log_is_read_once() -> None:
@@ -100,7 +100,7 @@ async def test_the_cursor_begins_at_what_failed_and_its_log_is_read_once() -> No
     asked = with_log(app, ["starting", "cannot reach db"])
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Place("rollout", (SERVICE,)))
+        app.main.go(Location("rollout", (SERVICE,)))
         await shown(app, pilot, "Slot 2, first attempt")
         text = await shown(app, pilot, "cannot reach db")
         # THEN its last words stand beside it, and they were asked for once, at their end
@@ -118,7 +118,7 @@ async def test_a_rollout_that_is_rolled_back_meanwhile_says_so() -> None:
     app = app_of(rollouts.midway(), "services")
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Place("rollout", (SERVICE,)))
+        app.main.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         # WHEN the engine rolls it back
         after = staged(rollouts.rolled_back())
@@ -140,9 +140,9 @@ async def test_the_cursor_stays_on_a_slot_whose_task_is_replaced() -> None:
     app = app_of(base, "services")
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Place("rollout", (SERVICE,)))
+        app.main.go(Location("rollout", (SERVICE,)))
         old, new = rollouts.old(3), rollouts.new(3)
-        await until(pilot, lambda: app.main.place.view == "rollout" and old.key in app.main.page.table.keys)
+        await until(pilot, lambda: app.main.location.view == "rollout" and old.key in app.main.page.table.keys)
         table = app.main.page.table
         table.move_to(old.key)
         await pilot.pause()
@@ -161,7 +161,7 @@ async def test_rolling_back_goes_the_way_of_all_changes() -> None:
     app = app_of(rollouts.midway(), "services", readonly=True)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.main.go(Place("rollout", (SERVICE,)))
+        app.main.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         # WHEN it is to be rolled back THEN that is refused
         await pilot.press("ctrl+l")
@@ -174,7 +174,7 @@ async def test_rolling_back_sends_the_docker_line() -> None:
     said: list[str] = []
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.main.go(Place("rollout", (SERVICE,)))
+        app.main.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         app.main.change = lambda line, **_: said.append(line)  # type: ignore[method-assign]
         await pilot.press("ctrl+l")
@@ -199,7 +199,7 @@ async def test_settings_that_differ_are_named_once_they_are_read() -> None:
     cluster_of(app).inspect = inspect  # type: ignore[method-assign]
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Place("rollout", (SERVICE,)))
+        app.main.go(Location("rollout", (SERVICE,)))
         # THEN it says which, and asks no more for the same rollout
         assert "shop/api:1 → shop/api:2 and env LEVEL" in await shown(app, pilot, "env LEVEL")
         cluster_of(app).change(app.main.cluster.snapshot, everything(app.main.cluster.snapshot))
@@ -214,7 +214,7 @@ async def test_a_service_that_goes_while_it_is_watched() -> None:
     app = app_of(rollouts.midway(), "services")
     async with app.run_test(size=(120, 36)) as pilot:
         await pilot.pause()
-        app.main.go(Place("rollout", (SERVICE,)))
+        app.main.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         after = staged(replace(rollouts.midway(), services={}, tasks={}))
         cluster_of(app).change(after, everything(rollouts.midway()))

@@ -6,10 +6,10 @@ import json
 
 import yaml
 
-from backends.change.cli.flag_error import FilePlace, FlagError
+from backends.change.cli.flag_error import FilePosition, FlagError
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
-from tui.screens.change.file_error import FileError
+from tui.screens.change.file_error import FileErrorDialog
 
 
 async def test_yaml_and_json_have_their_secrets_only_on_request() -> None:
@@ -37,7 +37,7 @@ async def test_yaml_and_json_have_their_secrets_only_on_request() -> None:
 
 async def test_the_lines_around_an_error_in_a_file_have_no_secrets() -> None:
     async with stage() as s:
-        place = FilePlace("a.yaml", 1, 0, ("    imge: db", "      - DB_PASSWORD=my hunter2", "      DB_PW: hunter2"))
-        s.app.main.box.open(FileError(s.app.main, FlagError("imge is not allowed"), place, lambda: None))
+        place = FilePosition("a.yaml", 1, 0, ("    imge: db", "      - DB_PASSWORD=my hunter2", "      DB_PW: hunter2"))
+        s.app.main.dialog.open(FileErrorDialog(s.app.main, FlagError("imge is not allowed"), place, lambda: None))
         await s.see("DB_PW: ***")
         assert "hunter2" not in screen_text(s.app)

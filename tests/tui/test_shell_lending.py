@@ -17,8 +17,8 @@ from backends.engine.exec import ContainerGone
 from backends.errors import Disconnected, Unreachable
 from backends.model import Key, Kind, Snapshot
 from tui.screens import shell
-from tui.terminal.ahead import TypedAhead
 from tui.terminal.handover import HandoverEnd
+from tui.terminal.typeahead import TypedAhead
 
 
 class Lender:
@@ -59,7 +59,7 @@ async def lend(monkeypatch: pytest.MonkeyPatch, raised: BaseException) -> list[s
     monkeypatch.setattr(shell, "hand_over", hand_over)
     lender: Any = Lender()
     with pytest.raises(type(raised)):
-        await shell._lend(lender, lender, "", lambda _: "")
+        await shell._run_in_terminal(lender, lender, "", lambda _: "")
     return list(lender.done)
 
 
@@ -111,10 +111,10 @@ async def test_whoever_is_back_may_open_the_next_shell_at_once(monkeypatch: pyte
         return Session()
 
     async def lent(*_: object, reads: bool) -> tuple[HandoverEnd, int | None]:
-        return HandoverEnd(left=True), None
+        return HandoverEnd(detached=True), None
 
     monkeypatch.setattr(shell, "_start", start)
-    monkeypatch.setattr(shell, "_lend", lent)
+    monkeypatch.setattr(shell, "_run_in_terminal", lent)
     app: Any = SimpleNamespace(
         main=SimpleNamespace(
             cluster=SimpleNamespace(snapshot=Snapshot()),
@@ -150,9 +150,9 @@ async def test_a_lost_shell_keeps_the_keys_until_somebody_means_to_come_back(mon
     monkeypatch.setattr(shell, "hold", hold)
     lender: Any = Lender()
     key = Key(Kind.CONTAINER, "c1")
-    say = partial(shell._lost, "web.3 on worker1", "bash", key=key)
+    say = partial(shell._lost_notice, "web.3 on worker1", "bash", key=key)
     # WHEN it is noticed
-    task = asyncio.create_task(shell._lend(lender, lender, "", say))
+    task = asyncio.create_task(shell._run_in_terminal(lender, lender, "", say))
     while not said:
         await asyncio.sleep(0)
     # THEN that is said where one types, with nothing of its own in it, and the app has not come back
@@ -188,7 +188,7 @@ async def test_a_shell_that_somebody_killed_stays_until_that_was_seen(
     monkeypatch.setattr(shell, "conclude", conclude)
     monkeypatch.setattr(shell, "hold", hold)
     lender: Any = Lender()
-    lost = partial(shell._lost, "web.3", "bash", key=Key(Kind.CONTAINER, "c1"))
+    lost = partial(shell._lost_notice, "web.3", "bash", key=Key(Kind.CONTAINER, "c1"))
     # WHEN it ends THEN only one that was killed keeps the keys
-    await shell._lend(lender, lender, "", lost)
+    await shell._run_in_terminal(lender, lender, "", lost)
     assert [("bash in web.3 ended, exit 137, killed" in text, typed) for text, typed in said] == [(True, False)] * held

@@ -18,7 +18,7 @@ from tui.frame.header import Header, header
 from tui.frame.session import Session
 from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Tally
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import joined, plain
 
 SOCKET = "unix:///var/run/docker.sock"
@@ -29,8 +29,8 @@ def session(**fields: Any) -> Session:
     return Session(cluster=FakeCluster(live()), endpoint=SOCKET, **fields)
 
 
-def at(snapshot: Snapshot) -> Moment:
-    return Moment(snapshot, NOW)
+def at(snapshot: Snapshot) -> RenderContext:
+    return RenderContext(snapshot, NOW)
 
 
 def linked(state: LinkState, **fields: Any) -> Snapshot:
@@ -247,7 +247,7 @@ def test_the_tally_judges_only_what_changed(monkeypatch: pytest.MonkeyPatch) -> 
         judged.append(service.id)
         return service_health(service, *rest, **more)
 
-    monkeypatch.setattr("backends.state.judged.service_health", counting)
+    monkeypatch.setattr("backends.state.evaluation.service_health", counting)
     tally, base = Tally(), live()
     tally.count(base, NOW)
     judged.clear()

@@ -16,7 +16,7 @@ from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.fake import FakeServer
 from backends.fake.demo_routes import DemoRoutes
-from backends.fake.joining import ways_of
+from backends.fake.joining import demo_host_connector
 from backends.ssh.questions import Question, QuestionKind
 from backends.transport.base import transport_for
 from tests.tui.stage import FakeComposer, screen_text
@@ -25,7 +25,7 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import DnetApp
 from tui.frame.session import Session
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.join.page import JoinPage
 from tui.screens.join.tokens import TokensPage
 from tui.tables.registry import TABLES
@@ -38,8 +38,10 @@ async def stage(
     async with FakeServer(scene) as server:
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         cluster = EngineCluster(engine, routes=DemoRoutes)
-        session = Session(cluster=cluster, context="lab", ways=functools.partial(ways_of, cluster), **more)
-        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Place(view))
+        session = Session(
+            cluster=cluster, context="lab", host_connector=functools.partial(demo_host_connector, cluster), **more
+        )
+        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=size) as pilot:
             made = Stage(app, pilot, server)
             await made.see("box" if scene == "plain" else "worker-1")
@@ -301,13 +303,13 @@ async def test_a_question_about_the_machine_that_was_typed_opens_at_once_and_oth
         page = s.app.main.page
         assert isinstance(page, JoinPage)
         # GIVEN a machine that is being asked, by the name of its login
-        board = page.board
+        board = page.queue
         assert board is not None
         row = board.rows[0]
-        board._rows[row.id] = replace(row, asking=True)
+        board._rows[row.id] = replace(row, checking=True)
         # THEN what is asked of a person about it is caused here, and nothing else is
-        assert page.causes(Question(kind=QuestionKind.HOST_KEY, what="root@nowhere.example"))
-        assert not page.causes(Question(kind=QuestionKind.HOST_KEY, what="root@10.20.1.21"))
+        assert page.expects_question(Question(kind=QuestionKind.HOST_KEY, what="root@nowhere.example"))
+        assert not page.expects_question(Question(kind=QuestionKind.HOST_KEY, what="root@10.20.1.21"))
 
 
 async def test_a_join_without_a_result_stays_in_row_0_until_it_is_ended() -> None:

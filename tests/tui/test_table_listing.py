@@ -36,7 +36,7 @@ def text(listing: TableLayout, view: TableLook | None = None, clock: float = 0.0
 
 
 def go(listing: TableLayout, id: str) -> None:
-    listing.moved_by_hand = True
+    listing.moved_by_user = True
     listing.model.move_to(key(id))
     listing.reveal()
 
@@ -135,9 +135,9 @@ def test_a_changed_cell_is_loud_for_a_second() -> None:
 
     # THEN the load is bold and the age is not, until a second is over
     assert loud(20.0) == {"4 %"}
-    assert listing.quiet(20.5) == 21.0
+    assert listing.expire_highlights(20.5) == 21.0
     assert loud(21.5) == set()
-    assert listing.quiet(21.5) is None
+    assert listing.expire_highlights(21.5) is None
 
 
 def test_time_changes_only_rows_whose_ages_go_on() -> None:
@@ -266,7 +266,7 @@ def test_lines_and_rows_agree(sizes: list[int], data: st.DataObject) -> None:
     # GIVEN rows of several lines, some with headings
     above = data.draw(st.dictionaries(st.integers(0, max(0, len(sizes) - 1)), st.integers(1, 2))) if sizes else {}
     sheet = RowLines()
-    sheet.lay(len(sizes), dict(above), list(sizes))
+    sheet.layout(len(sizes), dict(above), list(sizes))
     # THEN every line belongs to the row whose block it is in
     seen: Sequence[tuple[int, int]] = [sheet.at(line) for line in range(sheet.lines)]
     expected = [(index, line) for index, size in enumerate(sizes) for line in range(-above.get(index, 0), size)]
@@ -298,7 +298,7 @@ def test_the_cursor_can_always_be_seen(steps: list[str], random: Any) -> None:
     # GIVEN a list on which anything happens WHEN keys and changes come THEN the cursor's row is on the screen
     world = World(*names(30))
     listing = listing_of(world, 50, 8, under=errors)
-    listing.moved_by_hand = True
+    listing.moved_by_user = True
     for number, step in enumerate(steps):
         cursor = listing.model.cursor
         things = sorted(world.things)

@@ -13,8 +13,8 @@ from textual.pilot import Pilot
 from backends.model import Kind
 from tests.tui.widget_app import WidgetApp, screen_text
 from tests.unit.tables.table_sample import PLACE, Thing, World, errors, key, names
-from tui.look.tokens import Choice, Depth
-from tui.places import Place
+from tui.locations import Location
+from tui.look.tokens import ColorMode, Depth
 from tui.widgets.table import ResourceTable
 
 
@@ -49,7 +49,11 @@ class Stage:
 
 @asynccontextmanager
 async def stage(
-    world: World, size: tuple[int, int] = (60, 12), choice: Choice | None = None, place: Place = PLACE, **fields: Any
+    world: World,
+    size: tuple[int, int] = (60, 12),
+    choice: ColorMode | None = None,
+    place: Location = PLACE,
+    **fields: Any,
 ) -> AsyncIterator[Stage]:
     clock = Clock()
     app = WidgetApp(lambda: ResourceTable(world.spec(**fields), place, clock=clock), choice=choice)
@@ -212,7 +216,7 @@ async def test_what_went_is_named_also_where_the_list_was_empty_for_a_moment() -
         rows = await on.text()
         assert rows[1].startswith("▌ shop is gone")
         assert on.table.targets == ()
-        assert on.table.nothing == "shop is gone; move the cursor first"
+        assert on.table.no_targets_reason == "shop is gone; move the cursor first"
 
 
 async def test_rows_keep_their_places_for_a_moment_after_a_key() -> None:
@@ -320,7 +324,7 @@ async def test_another_list_takes_the_widget_over() -> None:
         other = World(Thing("b", "beta"), Thing("a", "alpha", state="down"))
         # WHEN another list is shown, of a place with cursor, sort and faults
         on.table.show(
-            other.spec(title="Others"), Place("others", sort="name", reverse=True, cursor=key("a")), other.moment()
+            other.spec(title="Others"), Location("others", sort="name", reverse=True, cursor=key("a")), other.moment()
         )
         # THEN nothing of the old one is left
         assert on.table.spec.title == "Others"
@@ -370,7 +374,7 @@ async def test_the_cursor_is_seen_when_a_filter_ends() -> None:
 
 
 async def test_a_changed_cell_is_underlined_where_there_is_no_colour() -> None:
-    async with stage(World(*names(3)), choice=Choice(Depth.MONO)) as on:
+    async with stage(World(*names(3)), choice=ColorMode(Depth.MONO)) as on:
         on.table.update(on.world.moment(), on.world.change("id00001", cpu=77.0))
         cell = next(segment for segment in on.table.render_line(2) if "77" in segment.text)
         assert cell.style is not None

@@ -37,7 +37,7 @@ async def gone(s: Stage, name: str) -> None:
     """Another client removes a service, and the screen has heard of it."""
     await s.app.main.cluster.engine.call("DELETE", f"/services/{name}")
     known = s.app.main
-    await s.until(lambda: name not in {one.name for one in known.moment.snapshot.services.values()}, "its end")
+    await s.until(lambda: name not in {one.name for one in known.ctx.snapshot.services.values()}, "its end")
 
 
 async def anew(s: Stage, name: str) -> str:
@@ -46,7 +46,7 @@ async def anew(s: Stage, name: str) -> str:
     await engine.call("DELETE", f"/services/{name}")
     await engine.call("POST", "/services/create", body=spec)
     new = ids(s)[name]
-    await s.until(lambda: new in s.app.main.moment.snapshot.services, "the new one")
+    await s.until(lambda: new in s.app.main.ctx.snapshot.services, "the new one")
     return new
 
 
@@ -92,11 +92,11 @@ async def test_one_prompt_scales_all_that_are_marked() -> None:
 async def test_a_key_for_one_object_says_so_where_several_are_marked(key: str) -> None:
     async with stage() as s:
         await put(s, "shop_web", "shop_api", cursor="webapp1")
-        place = s.app.main.past.place.view
+        place = s.app.main.nav.location.view
         await s.pilot.press(key)
         await s.see("for one service at a time; 2 are marked")
-        assert s.app.main.past.place.view == place
-        assert not s.app.main.box.has_keys
+        assert s.app.main.nav.location.view == place
+        assert not s.app.main.dialog.has_keys
 
 
 async def test_a_line_without_a_name_is_for_the_row_of_when_it_was_opened() -> None:
@@ -177,7 +177,7 @@ async def test_where_the_row_under_the_cursor_went_a_key_does_nothing(typed: tup
         await s.see("shop_redis is gone; move the cursor first")
         assert specs(s) == before
         assert not s.app.main.prompt_pane.is_open
-        assert not s.app.main.box.has_keys
+        assert not s.app.main.dialog.has_keys
         # WHEN the cursor is moved THEN it goes to the row that was next
         await s.pilot.press("down", "s")
         await s.see("Scale shop_web")

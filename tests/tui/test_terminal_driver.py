@@ -341,7 +341,7 @@ def test_no_object_is_changed_while_the_screen_is_behind(tmp_path: Path) -> None
     code = (
         "from pathlib import Path; from tui.frame.driver import Backlog; from tui.cli import main\n"
         f"Backlog.is_long = lambda self: Path({str(taken)!r}).exists() and not Path({str(asked)!r}).touch()\n"
-        "from tui.frame.hearing import Hearing\n"
+        "from tui.frame.input_guard import Hearing\n"
         f"Hearing.interrupt = lambda self: Path({str(taken)!r}).unlink(missing_ok=True)\n"
         f"main({_RUN[3:]!r})"
     )

@@ -9,19 +9,19 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import DnetApp
 from tui.demo import DemoCluster, DemoTransport
-from tui.frame.hearing import STILL
+from tui.frame.input_guard import IDLE_TIME
 from tui.frame.session import Session
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES
 
 
-def app_at(place: Place) -> DnetApp:
+def app_at(place: Location) -> DnetApp:
     session = Session(cluster=DemoCluster(DemoTransport("demo"), SdkEngine), context="demo", demo=True)
     return DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=place)
 
 
 async def test_t_finds_out_why_a_service_does_not_reach_its_database() -> None:
-    app = app_at(Place("services", filter="webapp1"))
+    app = app_at(Location("services", filter="webapp1"))
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "hshar/webapp"))
         # WHEN the likely other end is taken
@@ -41,10 +41,10 @@ async def test_t_finds_out_why_a_service_does_not_reach_its_database() -> None:
 
 
 async def test_t_on_a_published_port_asks_where_packets_come_from() -> None:
-    app = app_at(Place("ports", filter="edge_traefik"))
+    app = app_at(Location("ports", filter="edge_traefik"))
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "edge_traefik:80"))
-        await pilot.pause(STILL)
+        await pilot.pause(IDLE_TIME)
         await pilot.press("T")
         await until(pilot, shows(app, "as the outside comes in"))
         assert "Trace to port 80" in screen_text(app)

@@ -5,15 +5,15 @@ from __future__ import annotations
 import asyncio
 
 from backends.model import Changes, Key, Kind, Snapshot
-from backends.traffic.book import TrafficBook
-from backends.traffic.flow import WAITS, Traffic
+from backends.traffic.connections import ConnectionTable
+from backends.traffic.flow import NO_RESPONSE_YET, Traffic
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.details import test_traffic as shop
 from tui.app import DnetApp
 
 
-class Book(TrafficBook):
+class Book(ConnectionTable):
     """Connections as a test has them."""
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ async def test_m_shows_the_traffic_of_a_row_and_enter_that_of_the_other_side() -
         # AND to the object itself, where nothing is read any more
         await pilot.press("o")
         await pilot.pause(0.3)
-        assert app.main.place.cursor == Key(Kind.SERVICE, "shop_web")
+        assert app.main.location.cursor == Key(Kind.SERVICE, "shop_web")
         await until(pilot, lambda: not cluster_of(app).watched[-1].traffic)
         # THEN its description tells what is known by now
         assert "called by  outside 61" in screen_text(app)
@@ -99,9 +99,9 @@ async def test_it_says_which_nodes_were_not_read_and_follows_when_they_are() -> 
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "not read: n1: python is missing there"))
         # AND of one that was only just asked it does so without a warning
-        cluster.traffic.missing = WAITS
+        cluster.traffic.missing = NO_RESPONSE_YET
         cluster.change(cluster.snapshot, Changes(traffic=True))
-        await until(pilot, shows(app, f"  not read: n1: {WAITS}"))
+        await until(pilot, shows(app, f"  not read: n1: {NO_RESPONSE_YET}"))
         # WHEN connections come
         cluster.traffic.known = True
         async with asyncio.timeout(20):

@@ -43,7 +43,7 @@ async def test_a_filter_typed_while_its_page_is_being_made_holds(end: str) -> No
         # WHEN the first list is opened and filtered before it is there
         app.main.press("2")
         app.main.press("slash")
-        app.main.filtering.paste(f"wor{end}")
+        app.main.filter_input.paste(f"wor{end}")
         # THEN it holds
         await until(pilot, shows(app, "━━ Nodes  /wor"))
 

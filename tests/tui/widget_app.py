@@ -9,7 +9,7 @@ from textual.widget import Widget
 
 from tests.unit.tables.table_sample import PLACE, Thing, World, by_group, errors
 from tui.look.themes import install
-from tui.look.tokens import Choice, palette
+from tui.look.tokens import ColorMode, palette
 from tui.text.bar import BarItem
 from tui.text.span import Line
 from tui.widgets.bar import Bar
@@ -25,8 +25,8 @@ class WidgetApp(App[None]):
 
     CSS = "Bar, TitleRule { height: 1; }"
 
-    def __init__(self, *make: Callable[[], Widget], choice: Choice | None = None, ascii: bool = False) -> None:
-        choice = choice or Choice()
+    def __init__(self, *make: Callable[[], Widget], choice: ColorMode | None = None, ascii: bool = False) -> None:
+        choice = choice or ColorMode()
         super().__init__(ansi_color=choice.ansi or None)
         self._make = make
         self.painter = Painter(palette(choice), ascii)
@@ -89,7 +89,7 @@ HOSTILE = (
 )
 
 
-def hostile_app(choice: Choice, ascii: bool) -> WidgetApp:
+def hostile_app(choice: ColorMode, ascii: bool) -> WidgetApp:
     """A table, a detail, a rule, a bar and events, all full of hostile text."""
     world = World(
         *(Thing(f"h{index:02}{text}", text, text, error=text, group=text[:3]) for index, text in enumerate(HOSTILE))

@@ -10,8 +10,8 @@ import pytest
 
 from backends.api import Cluster
 from backends.model import EMPTY, Changes, Key, Kind
-from tui.bridge import BURST, FLOOD, GATHER, INTERVAL, RARE, Bridge, Frame
-from tui.tables.spec import Moment
+from tui.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, STORM_INTERVAL, Bridge, Frame
+from tui.tables.spec import RenderContext
 
 
 class Handle:
@@ -76,7 +76,7 @@ class Stage:
             cast(Cluster, self.cluster),
             lambda frame: self.frames.append((loop.now, frame)),
             lambda now: False,
-            moment=lambda: Moment(EMPTY, loop.now),
+            get_context=lambda: RenderContext(EMPTY, loop.now),
         )
         self.bridge.start()
         loop.go(5.0)
@@ -100,7 +100,7 @@ def test_a_change_on_a_quiet_screen_is_shown_at_once(stage: Stage) -> None:
     stage.change("b")
     stage.loop.go(1.0)
     # THEN one frame shows both
-    assert [round(when - at, 6) for when, _ in stage.frames] == [GATHER]
+    assert [round(when - at, 6) for when, _ in stage.frames] == [DEBOUNCE]
     changes = stage.frames[0][1].changes
     assert changes is not None
     assert {key.id for key in changes.keys} == {"a", "b"}
@@ -111,12 +111,12 @@ def test_so_are_some_that_follow(stage: Stage) -> None:
     at = stage.loop.now
     for _ in range(BURST + 1):
         stage.change()
-        stage.loop.go(2 * GATHER)
+        stage.loop.go(2 * DEBOUNCE)
     stage.loop.go(1.0)
     # THEN the first ones are not kept waiting, the next is
-    waits = [round(when - at - index * 2 * GATHER, 6) for index, (when, _) in enumerate(stage.frames)]
-    assert waits[:BURST] == [GATHER] * BURST
-    assert waits[BURST] > GATHER
+    waits = [round(when - at - index * 2 * DEBOUNCE, 6) for index, (when, _) in enumerate(stage.frames)]
+    assert waits[:BURST] == [DEBOUNCE] * BURST
+    assert waits[BURST] > DEBOUNCE
 
 
 def test_many_changes_are_ten_frames_a_second(stage: Stage) -> None:
@@ -149,14 +149,14 @@ def test_a_flood_gets_half_the_frames_until_it_is_over(stage: Stage) -> None:
     stage.frames.clear()
     stage.change()
     stage.loop.go(1.0)
-    assert round(stage.frames[0][0] - at, 6) == GATHER
+    assert round(stage.frames[0][0] - at, 6) == DEBOUNCE
 
 
 def test_a_torrent_gets_rare_frames_but_news_do_not_wait(stage: Stage) -> None:
     for _ in range(40):
         stage.change(events=500)
         stage.loop.go(0.5)
-    assert len([at for at, _ in stage.frames if at > stage.loop.now - 10]) == 10 / RARE
+    assert len([at for at, _ in stage.frames if at > stage.loop.now - 10]) == 10 / STORM_INTERVAL
     for news in (Changes(kinds=frozenset({Kind.IMAGE})), Changes(links=True)):
         before = len(stage.frames)
         stage.cluster.tell(news)

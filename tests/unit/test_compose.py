@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tui.frame.interest import ALWAYS
-from tui.start.first_answers import first_kinds
+from tui.start.first_requests import first_kinds
 from tui.tables.registry import TABLES
 
 

@@ -217,7 +217,7 @@ def test_a_guard_that_is_not_understood_is_closed(tmp_path: Path, text: str, whe
     config, problems = read(tmp_path, text)
     # WHEN loaded THEN changes are refused, and the sentence names file and line
     assert problems == [f"config.toml, {where}"]
-    assert config.refuses(False) == f"Changes are refused because of {tmp_path}/config.toml, {where}"
+    assert config.effective_readonly(False) == f"Changes are refused because of {tmp_path}/config.toml, {where}"
 
 
 @pytest.mark.parametrize("table", ["context", "Contexts", "profiles"])
@@ -245,7 +245,7 @@ def test_other_faults_only_warn(tmp_path: Path, text: str) -> None:
     # GIVEN a fault that has nothing to do with guards WHEN loaded THEN it is said, and changes are made
     config, problems = read(tmp_path, text)
     assert problems
-    assert config.refuses(False) is False
+    assert config.effective_readonly(False) is False
 
 
 def test_a_byte_order_mark_is_accepted(tmp_path: Path) -> None:
@@ -309,9 +309,13 @@ tell = ["bell"]
     config, problems = read(tmp_path, text)
     rules = {rule.id: rule for rule in config.alarms.rules}
     # THEN these differ, what is wrong has its default, and all other rules have theirs
-    assert (rules["replicas"].wait, rules["replicas"].ways, rules["replicas"].off) == (120.0, ("command",), ("test_*",))
+    assert (rules["replicas"].wait, rules["replicas"].channels, rules["replicas"].off) == (
+        120.0,
+        ("command",),
+        ("test_*",),
+    )
     assert rules["leader"].is_off
-    assert (rules["node-down"].wait, rules["node-down"].ways) == (10.0, ("bell",))
+    assert (rules["node-down"].wait, rules["node-down"].channels) == (10.0, ("bell",))
     assert rules["quorum"] in RULES
     assert problems == [
         'config.toml, line 11: alarms.node-down.for: It takes a time such as "30s", "5m" or "1h", not "soon".'
@@ -381,7 +385,7 @@ def test_variables_outrank_the_file(tmp_path: Path) -> None:
 )
 def test_the_variable_guards_as_well(tmp_path: Path, name: str, value: str, refused: bool | str) -> None:
     # GIVEN a variable WHEN loaded THEN it is understood, or closed
-    assert load(tmp_path / "config.toml", {name: value})[0].refuses(False) == refused
+    assert load(tmp_path / "config.toml", {name: value})[0].effective_readonly(False) == refused
 
 
 ADDRESSES = """

@@ -31,7 +31,7 @@ def test_without_an_account_it_is_the_root(monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(pwd, "getpwuid", nobody)
     # WHEN asked, THEN there is a folder, and none that is called ~
     assert folders.home({}) == "/"
-    assert folders.whole("~/key", {}) == "/key"
+    assert folders.expand("~/key", {}) == "/key"
     assert folders.state({}) == "/.local/state/dnet-tui"
 
 
@@ -54,7 +54,7 @@ def test_the_configuration_is_where_it_belongs() -> None:
 def test_home_is_written_short(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a home WHEN paths are written THEN only those below it are shortened
     monkeypatch.setenv("HOME", "/home/ops")
-    assert [folders.short(path) for path in ("/home/ops/a", "/home/opsy/a", "/a")] == ["~/a", "/home/opsy/a", "/a"]
+    assert [folders.abbreviate(path) for path in ("/home/ops/a", "/home/opsy/a", "/a")] == ["~/a", "/home/opsy/a", "/a"]
 
 
 def test_nobody_else_asks_for_home() -> None:

@@ -12,8 +12,8 @@ from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.errors import ReadOnly
 from backends.fake import ThreadedFakeServer
+from tui.bootstrap import Composition
 from tui.cli import parse
-from tui.compose import Composition
 from tui.config import load
 
 WRONG = '[contexts.default]\nmark = "production"\nread-only = true\n'
@@ -65,11 +65,11 @@ async def test_the_screen_changes_nothing_either(tmp_path: Path) -> None:
     config, _ = load(path, {})
     # WHEN sessions are made of it, of an engine and of the demo
     composition = Composition(parse(["-H", "unix:///nowhere.sock"]), config)
-    for session in (composition.first()[0], composition.demo()):
+    for session in (composition.initial_session()[0], composition.demo()):
         # THEN what sends changes refuses, and says why
         changer = Changer(session.cluster, Journal(None), readonly=session.readonly)
         with pytest.raises(ReadOnly, match=r"Changes are refused because of .*config.toml, line 3: "):
-            changer.refuse()
+            changer.require_writable()
         await session.cluster.aclose()
 
 
@@ -79,5 +79,5 @@ def test_a_link_that_leads_nowhere_closes_the_guards(tmp_path: Path, link: str) 
     (tmp_path / link).parent.mkdir(parents=True, exist_ok=True)
     (tmp_path / link).symlink_to(tmp_path / "gone")
     config, (problem,) = load(tmp_path / "config/dnet-tui/config.toml", {})
-    assert config.refuses(False)
+    assert config.effective_readonly(False)
     assert f"{link}: It is a link" in str(problem)

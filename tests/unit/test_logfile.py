@@ -20,7 +20,7 @@ def told(text: str) -> logging.LogRecord:
 
 def test_a_full_log_is_put_aside(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a log that is nearly full, and two processes that write it
-    monkeypatch.setattr(logfile, "FULL", 200)
+    monkeypatch.setattr(logfile, "MAX_BYTES", 200)
     path = tmp_path / "dnet-tui.log"
     path.write_text("x" * 180 + "\n")
     one, other = logfile.LogFile(str(path)), logfile.LogFile(str(path))

@@ -17,13 +17,13 @@ from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.fake import FakeServer, ThreadedFakeServer
 from backends.forwards import Forwards
-from backends.local_machine import Here
+from backends.local_machine import LocalMachine
 from backends.model import Key, Kind
 from backends.own_container import Part
-from backends.routes import RouteBook
+from backends.routes import RouteCache
 from backends.swarm import SwarmCluster, open_swarm
 from backends.transport.local import explain
-from tui.actions.line.paths import engine_here
+from tui.actions.line.paths import is_local_engine
 
 
 @pytest.fixture
@@ -68,14 +68,14 @@ async def test_commands_run_on_the_host(cluster: SwarmCluster, monkeypatch) -> N
     await shell.close()
     assert b"yes []" in shown
     # The host has neither our Python nor our files.
-    assert Here().python == ""
-    assert not engine_here(cluster.engine.endpoint, cluster.snapshot)
+    assert LocalMachine().python == ""
+    assert not is_local_engine(cluster.engine.endpoint, cluster.snapshot)
 
 
 @pytest.mark.parametrize(("parts", "read"), [("image socket", False), ("image socket network", True)])
 async def test_routes_need_the_host_s_network(cluster: SwarmCluster, monkeypatch, parts: str, read: bool) -> None:
     monkeypatch.setenv("DNET_TUI_CONTAINER", parts)
-    found = await RouteBook(cluster, host=swarm.gethostname).look()
+    found = await RouteCache(cluster, host=swarm.gethostname).fetch()
     assert bool(found.machines) == read
     assert any("add --network host to docker run" in why for _, why in found.missing) != read
 

@@ -17,10 +17,10 @@ from backends.change.line import parse_words, redacted_line
 from backends.change.request import Request
 from backends.change.steps import ApiCall
 from backends.change.verbs import verb_of
-from backends.faults.fault import Cause, Fault
-from backends.redaction import redacted_body, redacted_text, redacted_word, redacted_words
-from backends.trace.report import Hop, Result
-from tui.actions.line.history import worth_keeping
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.redaction import redacted_argument, redacted_arguments, redacted_body, redacted_text
+from backends.trace.report import HopResult, TraceHop
+from tui.actions.line.history import is_safe_to_store
 from tui.logfile import LogFile
 
 #: Texts with a place for a secret, and the characters besides letters and digits that it may have there.
@@ -118,13 +118,13 @@ def test_no_part_of_a_planted_secret_survives(place: str, characters: str) -> No
             redacted_text(f"Something failed.\n{text}\nTry again."),
             redacted_line(request_of("service", "create", "-e", f"A={text}", "--health-cmd", text, "img", text)),
             json.dumps(ApiCall("POST", "/services/create", {"TaskTemplate": {"ContainerSpec": container}}).as_json()),
-            repr(Fault(Cause.HTTP_PROXY, text, evidence=(text,))),
-            repr(Hop("port", Result.FAIL, text, (text,))),
+            repr(NetworkFault(FaultCause.HTTP_PROXY, text, evidence=(text,))),
+            repr(TraceHop("port", HopResult.FAIL, text, (text,))),
         ]
         # THEN neither end of it is left, and a second pass changes nothing
         assert not [output for output in outputs if "LEAK" in output or "KAEL" in output], text
         assert redacted_text(outputs[0]) == outputs[0]
-        assert not worth_keeping(text)
+        assert not is_safe_to_store(text)
 
 
 @pytest.mark.parametrize(
@@ -145,7 +145,7 @@ def test_the_text_around_a_secret_stays(text: str, expected: str) -> None:
 
 def test_a_redis_acl_password_is_hidden_in_an_argument_list() -> None:
     words = ["redis-server", "--user", "app", "on", ">a b", ">c", "+@all"]
-    assert redacted_words(words) == ["redis-server", "--user", "app", "on", ">***", ">***", "+@all"]
+    assert redacted_arguments(words) == ["redis-server", "--user", "app", "on", ">***", ">***", "+@all"]
 
 
 @pytest.mark.parametrize(
@@ -210,7 +210,7 @@ def test_text_without_secrets_stays(text: str) -> None:
 def test_only_the_password_of_a_client_is_hidden(line: str) -> None:
     command, expected = line.format("bob%hunter2"), line.format("***")
     assert redacted_text(command) == expected
-    assert redacted_words(shlex.split(command)) == shlex.split(expected)
+    assert redacted_arguments(shlex.split(command)) == shlex.split(expected)
     assert "hunter2" not in redacted_text(shlex.join(["service", "update", "--health-cmd", command, "web"]))
 
 
@@ -232,9 +232,9 @@ def test_arguments_are_redacted_with_their_program(program: dict[str, object], f
 
 
 def test_an_argument_is_hidden_as_a_whole() -> None:
-    assert redacted_word("DB_PASSWORD=a b,c=d") == "DB_PASSWORD=***"
+    assert redacted_argument("DB_PASSWORD=a b,c=d") == "DB_PASSWORD=***"
     words = ["/bin/mysql", "-pa b", "--password", "c d", "--tls-auth", "--port", "1"]
-    assert redacted_words(words) == ["/bin/mysql", "-p***", "--password", "***", "--tls-auth", "--port", "1"]
+    assert redacted_arguments(words) == ["/bin/mysql", "-p***", "--password", "***", "--tls-auth", "--port", "1"]
 
 
 @pytest.mark.parametrize("text", ["app --password 'a b'", 'app -Dpassword="a"', "mysql -pa", "pg://u:a/b@h"])
@@ -293,7 +293,7 @@ def test_long_input_takes_linear_time() -> None:
     for piece in (*pieces, *("".join(rng.choices(pieces, k=3)) for _ in range(10))):
         text = f"key{piece * (25_000 if piece == 'ab12' else 30_000 // len(piece))}@"
         start = time.process_time()
-        redacted_words([f"-a {text}"])
+        redacted_arguments([f"-a {text}"])
         # THEN each takes a few hundredths of a second; a quadratic pattern takes many seconds
         assert time.process_time() - start < 2, piece
 
@@ -311,7 +311,7 @@ def test_long_input_takes_linear_time() -> None:
     ],
 )
 def test_a_space_does_not_end_a_secret_within_an_argument(word: str, expected: str) -> None:
-    assert redacted_word(word) == expected
+    assert redacted_argument(word) == expected
     assert redacted_text(f"app '{word}' next") == f"app '{expected}' next"
 
 
@@ -352,4 +352,4 @@ def test_names_are_secret_by_their_words() -> None:
     harmless = "author AUTHORS authority KEYBOARD keywords KEYCLOAK_URL monkey TURKEY passenger PASSIVE bypass compass"
     harmless += " tokenizer secretary MAX_CONNECTIONS connector basalt design"
     assert [name for name in secret.split() if redacted_text(f"{name}=a") != f"{name}=***"] == []
-    assert [name for name in harmless.split() if redacted_word(f"{name}=a") != f"{name}=a"] == []
+    assert [name for name in harmless.split() if redacted_argument(f"{name}=a") != f"{name}=a"] == []

@@ -13,7 +13,7 @@ import pytest
 from tui.cli import StartOptions, parse
 from tui.look.colors import INDEX, TRUE
 from tui.look.tokens import Depth, detect, wants_ascii
-from tui.start.skeleton import COLOURS, Skeleton, _ascii, _Ink, configured, frame
+from tui.start.skeleton import COLOURS, Skeleton, _ascii, _SgrStyler, frame, read_appearance
 
 UTF8 = {"LANG": "C.UTF-8", "TERM": "xterm-256color"}
 
@@ -60,7 +60,7 @@ def test_its_colours_are_those_of_the_palette() -> None:
 )
 def test_it_judges_the_terminal_as_the_app_does(environ: dict[str, str]) -> None:
     # WHEN both look at the same environment
-    ink, choice = _Ink(StartOptions(), environ, {}), detect(environ)
+    ink, choice = _SgrStyler(StartOptions(), environ, {}), detect(environ)
     # THEN they draw alike
     assert ink.depth == {Depth.TRUE: "true", Depth.C256: "256", Depth.C16: "16", Depth.MONO: "none"}[choice.depth]
     assert ink.light != choice.dark
@@ -80,10 +80,10 @@ def test_it_takes_the_theme_of_the_configuration(tmp_path: Path) -> None:
     file = tmp_path / "config.toml"
     file.write_text('# mine\ntheme = "light"  # at noon\nascii = true\n\n[contexts.prod]\ntheme = "no"\n')
     # WHEN the skeleton looks, THEN it finds what it needs; the environment outranks it
-    found = configured({"DNET_TUI_CONFIG": str(file)})
+    found = read_appearance({"DNET_TUI_CONFIG": str(file)})
     assert (found["theme"], found["ascii"]) == ("light", "true")
-    assert configured({"DNET_TUI_CONFIG": str(file), "DNET_TUI_THEME": "dark"})["theme"] == "dark"
-    assert configured({"DNET_TUI_CONFIG": str(tmp_path / "none")})["theme"] == ""
+    assert read_appearance({"DNET_TUI_CONFIG": str(file), "DNET_TUI_THEME": "dark"})["theme"] == "dark"
+    assert read_appearance({"DNET_TUI_CONFIG": str(tmp_path / "none")})["theme"] == ""
 
 
 def test_it_shows_the_start_view() -> None:

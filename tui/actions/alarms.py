@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.runs import Calls, Opens
+from tui.actions.handlers import Calls, Opens
 from tui.actions.spec import ActionSpec
 
 _VIEW = frozenset({"alarms"})
@@ -13,7 +13,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         title="to the alarm",
         help="Goes to what the alarm on the screen is about; of several, or without one, shows all alarms.",
         keys=("exclamation_mark",),
-        later=True,
+        low_priority=True,
         run=Calls("alarm-go"),
     ),
     ActionSpec(
@@ -29,7 +29,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         title="mute",
         help="Mutes the alarm until it is over, for an hour or always; one that is muted can ring again.",
         keys=("m",),
-        later=True,
+        low_priority=True,
         views=_VIEW,
         group="Page",
         footer=2,
@@ -40,7 +40,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         title="mute all",
         help="Mutes all open alarms until they are over.",
         keys=("M",),
-        later=True,
+        low_priority=True,
         views=_VIEW,
         group="Page",
         footer=3,
@@ -51,7 +51,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         title="try it",
         help="Tells of a made-up alarm in all ways that your rules use.",
         keys=("t",),
-        later=True,
+        low_priority=True,
         views=_VIEW,
         group="Page",
         footer=4,

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from tui.actions.runs import Calls
+from tui.actions.handlers import Calls
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS, TABLE_IDS
 from tui.tables.load import LOAD
@@ -15,8 +15,8 @@ from tui.tables.spec import Column, TableSpec
 Tables = Mapping[str, TableSpec[Any]]
 
 
-def _faults(context: ActionContext) -> None:
-    context.ui.go(replace(context.place, faults=not context.place.faults), replace=True)
+def _toggle_faults(context: ActionContext) -> None:
+    context.ui.go(replace(context.location, faults=not context.location.faults), replace=True)
 
 
 ARRANGE: tuple[ActionSpec, ...] = (
@@ -28,7 +28,7 @@ ARRANGE: tuple[ActionSpec, ...] = (
         views=LIST_IDS - {"topology"},
         verb="faults",
         footer=12,
-        run=_faults,
+        run=_toggle_faults,
     ),
     ActionSpec(
         id="list.wide",
@@ -46,7 +46,7 @@ ARRANGE: tuple[ActionSpec, ...] = (
 def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
     """``shift+letter`` for each column that names a letter, ``F1`` for the next column, and ``:sort``."""
     actions = [
-        _sort(table, column)
+        _sort_action(table, column)
         for table in tables.values()
         for column in table.columns
         if column.sort is not None and column.sort_key
@@ -65,7 +65,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
             group="List",
             footer=13,
             short="load",
-            later=True,
+            low_priority=True,
             run=_next_load(tables),
         ),
         ActionSpec(
@@ -85,7 +85,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
             group="List",
             verb="sort",
             arguments="COLUMN",
-            choices=lambda line: sort_columns(tables[line.place.view]) if line.place.view in tables else (),
+            choices=lambda line: sort_columns(tables[line.location.view]) if line.location.view in tables else (),
             run=_by_name(tables),
         ),
     )
@@ -101,20 +101,20 @@ def _sortable(table: TableSpec[Any]) -> list[Column[Any]]:
 
 
 def _sort_by(context: ActionContext, column: Column[Any]) -> None:
-    here = context.place
-    turned = here.sort == column.id and not here.reverse
-    context.ui.go(replace(here, sort=column.id, reverse=turned), replace=True)
+    location = context.location
+    reverse = location.sort == column.id and not location.reverse
+    context.ui.go(replace(location, sort=column.id, reverse=reverse), replace=True)
 
 
-def _sort(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
+def _sort_action(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
     def run(context: ActionContext) -> None:
         _sort_by(context, column)
 
-    named = column.title.lower() if column.title.isupper() else column.title
+    label = column.title.lower() if column.title.isupper() else column.title
     return ActionSpec(
         id=f"sort.{table.id}.{column.id}",
-        title=f"sort by {named}",
-        help=f"Sorts {table.title} by {named}; once more reverses the order.",
+        title=f"sort by {label}",
+        help=f"Sorts {table.title} by {label}; once more reverses the order.",
         keys=(column.sort_key.upper(),),
         views=frozenset({table.id}),
         group="List",
@@ -127,12 +127,12 @@ def _load_columns(table: TableSpec[Any]) -> list[Column[Any]]:
 
 
 def _next_column(tables: Tables) -> Callable[[ActionContext], None]:
-    return lambda context: _sort_after(context, _sortable(tables[context.place.view]))
+    return lambda context: _sort_after(context, _sortable(tables[context.location.view]))
 
 
 def _next_load(tables: Tables) -> Callable[[ActionContext], None]:
     def run(context: ActionContext) -> None:
-        _sort_after(context, _load_columns(tables[context.place.view]))
+        _sort_after(context, _load_columns(tables[context.location.view]))
         context.ui.call("cursor-first")  # somebody looks for the busiest, wherever the cursor was
 
     return run
@@ -141,19 +141,19 @@ def _next_load(tables: Tables) -> Callable[[ActionContext], None]:
 def _sort_after(context: ActionContext, columns: list[Column[Any]]) -> None:
     """Sorts by the column after the present one, after the last one in the list's own order."""
     ids = [*(column.id for column in columns), ""]
-    at = ids.index(context.place.sort) + 1 if context.place.sort in ids[:-1] else 0
-    context.ui.go(replace(context.place, sort=ids[at], reverse=False), replace=True)
+    at = ids.index(context.location.sort) + 1 if context.location.sort in ids[:-1] else 0
+    context.ui.go(replace(context.location, sort=ids[at], reverse=False), replace=True)
 
 
 def _by_name(tables: Tables) -> Callable[[ActionContext], None]:
     def run(context: ActionContext) -> None:
-        columns = _sortable(tables[context.place.view])
-        wanted = context.arguments[0].lower() if context.arguments else ""
+        columns = _sortable(tables[context.location.view])
+        name = context.arguments[0].lower() if context.arguments else ""
         for column in columns:
-            if wanted in (column.id.lower(), column.title.lower()):
+            if name in (column.id.lower(), column.title.lower()):
                 _sort_by(context, column)
                 return
         choice = ", ".join(column.id for column in columns)
-        context.ui.say(f":sort takes one of {choice}.", bad=True)
+        context.ui.show_message(f":sort takes one of {choice}.", bad=True)
 
     return run

@@ -16,9 +16,9 @@ from backends import quoting
 from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, short_image
-from tui.actions.objects import find, get, name_of, spoken
-from tui.actions.runs import MakesChange, Prompts, there
-from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, MakesLines
+from tui.actions.handlers import MakesChange, Prompts, can_change_row
+from tui.actions.objects import find, format_kinds, get, name_of
+from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
 
 if TYPE_CHECKING:
     from backends.change.cli.flag_error import FlagError
@@ -28,20 +28,20 @@ if TYPE_CHECKING:
 
 _SERVICE = frozenset({Kind.SERVICE})
 #: Kinds that ``:rm`` looks a name up in, in this order.
-_REMOVED = (
+_REMOVABLE = (
     *(Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER, Kind.STACK),
     *(Kind.CONFIG, Kind.SECRET, Kind.VOLUME, Kind.IMAGE),
 )
 #: Kinds that each node has for itself: their names mean something there only.
-_OF_NODES = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
+_NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 
 
 def request_of(line: str, api_version: str = "") -> Request | tuple[FlagError, ...]:
     """The change that a docker command means."""
-    from backends.change.cli.surroundings import Surroundings
+    from backends.change.cli.environment import CommandEnvironment
     from backends.change.line import parse_line
 
-    return parse_line(line, Surroundings(api_version=api_version))
+    return parse_line(line, CommandEnvironment(api_version=api_version))
 
 
 def is_change(line: str) -> bool:
@@ -56,22 +56,22 @@ class LinePreview(Struct, frozen=True):
 
     text: str
     """One sentence."""
-    wrong: bool = False
+    invalid: bool = False
     start: int = -1
     """Start of the mistake in the line."""
     end: int = -1
 
 
 #: Kinds that must have been listed before what a line does can be told, by its noun.
-_ABOUT: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
-_ENGINE_FIRST = "The engine is asked first what it does."
+_REQUIRED_KIND: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
+_NEEDS_ENGINE = "The engine is asked first what it does."
 
 
-def meaning(line: str, snapshot: Snapshot) -> LinePreview:
+def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
     """The plan of a line in one sentence, or what is wrong with it and where."""
+    from backends.change.cli.environment import CommandEnvironment
     from backends.change.cli.flag_error import BadCommand
-    from backends.change.cli.places import place_of
-    from backends.change.cli.surroundings import Surroundings
+    from backends.change.cli.positions import position_of
     from backends.change.names import find_node
     from backends.change.plan import preview
     from backends.change.pruning import Prune, with_default_filters
@@ -80,28 +80,28 @@ def meaning(line: str, snapshot: Snapshot) -> LinePreview:
     version = snapshot.engine.api_version if snapshot.engine else ""
     request = request_of(line, version)
     if not isinstance(request, Request):
-        return LinePreview(said(request[0]), True, request[0].start, request[0].end)
-    around, foreseeable = Surroundings(api_version=version), True
+        return LinePreview(format_error(request[0]), True, request[0].start, request[0].end)
+    environment, predictable = CommandEnvironment(api_version=version), True
     if isinstance(request, Prune):
         try:
-            request = with_default_filters(request, around.environ)
+            request = with_default_filters(request, environment.environ)
         except BadCommand as refused:
-            return LinePreview(said(refused.errors[0]), True)
+            return LinePreview(format_error(refused.errors[0]), True)
         node = find_node(snapshot, request.node) if request.node else None
         if request.node and (node is None or node.id != snapshot.node_id):
-            return LinePreview(_ENGINE_FIRST)
-        foreseeable = _can_foresee(request, snapshot)
-    found = preview(request, snapshot, around=around)
-    if found.errors:
-        wrong = found.errors[0]
-        return LinePreview(said(wrong), True, *place_of(line, wrong.flag, wrong.sentence))
-    about = _ABOUT.get(found.command.split()[1])
-    if not found.lines or not foreseeable or (about is not None and about not in snapshot.listed):
-        return LinePreview(_ENGINE_FIRST)
-    return LinePreview(found.sentence + " Is refused until its name is typed." * found.fatal)
+            return LinePreview(_NEEDS_ENGINE)
+        predictable = _can_predict(request, snapshot)
+    result = preview(request, snapshot, env=environment)
+    if result.errors:
+        error = result.errors[0]
+        return LinePreview(format_error(error), True, *position_of(line, error.flag, error.message))
+    required = _REQUIRED_KIND.get(result.command.split()[1])
+    if not result.lines or not predictable or (required is not None and required not in snapshot.listed):
+        return LinePreview(_NEEDS_ENGINE)
+    return LinePreview(result.message + " Is refused until its name is typed." * result.fatal)
 
 
-def _can_foresee(request: Prune, snapshot: Snapshot) -> bool:
+def _can_predict(request: Prune, snapshot: Snapshot) -> bool:
     """Whether the snapshot has all that keeps an object from a prune."""
     from backends.change.image.prune import needs_engine
     from backends.change.image.requests import ImagePrune
@@ -112,40 +112,40 @@ def _can_foresee(request: Prune, snapshot: Snapshot) -> bool:
     return kinds <= snapshot.listed.keys() and not (isinstance(request, ImagePrune) and needs_engine(request, snapshot))
 
 
-def said(error: FlagError | Diagnostic) -> str:
+def format_error(error: FlagError | Diagnostic) -> str:
     """An error in one sentence, with what would be right."""
-    from backends.change.diagnostic import said
+    from backends.change.diagnostic import format_diagnostic
 
-    return said(error)
+    return format_diagnostic(error)
 
 
 def _scale(context: ActionContext) -> ChangeLines:
     """``:scale web=3``, or ``:scale 3`` for the rows."""
-    words = context.arguments
-    if not words:
+    args = context.arguments
+    if not args:
         raise ValueError(":scale takes SERVICE=REPLICAS, such as web=5.")
-    rows = _services(context, "scale") if len(words) == 1 and words[0].isdecimal() else ()
-    scaled = [f"{name_in_line(context.snapshot, key)}={words[0]}" for key in rows] or words
+    rows = _services(context, "scale") if len(args) == 1 and args[0].isdecimal() else ()
+    scaled = [f"{name_in_line(context.snapshot, key)}={args[0]}" for key in rows] or args
     return ChangeLines((quoting.join(["docker", "service", "scale", *scaled]),), rows)
 
 
 def _image(context: ActionContext) -> ChangeLines:
-    words = context.arguments
-    if not words or len(words) > 2:
+    args = context.arguments
+    if not args or len(args) > 2:
         raise ValueError(":image takes [SERVICE] IMAGE, such as web nginx:1.28.")
-    return _each(context, "image", words[:-1], "update", "--image", words[-1])
+    return _service_lines(context, "image", args[:-1], "update", "--image", args[-1])
 
 
 def _restart(context: ActionContext) -> ChangeLines:
-    return _each(context, "restart", context.arguments, "update", "--force")
+    return _service_lines(context, "restart", context.arguments, "update", "--force")
 
 
 def rollback(context: ActionContext) -> ChangeLines:
     """The line that puts each service back to its previous spec."""
-    return _each(context, "rollback", context.arguments, "rollback")
+    return _service_lines(context, "rollback", context.arguments, "rollback")
 
 
-def _each(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
+def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
     """A ``docker service`` line for the service that was named, else for each row."""
     if len(names) > 1:
         raise ValueError(f":{verb} takes one name.")
@@ -163,50 +163,50 @@ def _services(context: ActionContext, verb: str) -> tuple[Key, ...]:
 
 def removal(context: ActionContext) -> ChangeLines:
     """``:rm NAME …``, or the line that removes the rows."""
-    snapshot, words = context.snapshot, context.arguments
-    keys = [_meant(snapshot, word) for word in words] or [*context.targets]
-    if not keys or any(key.kind not in _REMOVED for key in keys):
-        raise ValueError(f":rm needs the name of a {spoken(_REMOVED)}.")
+    snapshot, args = context.snapshot, context.arguments
+    keys = [_resolve_name(snapshot, word) for word in args] or [*context.targets]
+    if not keys or any(key.kind not in _REMOVABLE for key in keys):
+        raise ValueError(f":rm needs the name of a {format_kinds(_REMOVABLE)}.")
     if len({key.kind for key in keys}) > 1:
         raise ValueError(":rm removes objects of one kind at a time.")
-    return ChangeLines(removal_lines(keys, snapshot), () if words else context.targets)
+    return ChangeLines(removal_lines(keys, snapshot), () if args else context.targets)
 
 
-def _meant(snapshot: Snapshot, word: str) -> Key:
+def _resolve_name(snapshot: Snapshot, name: str) -> Key:
     """The one object that a name means, of any kind."""
-    found = [key for kind in _REMOVED if isinstance(key := find(snapshot, word, (kind,)), Key)]
-    if len(found) > 1:
-        lines = listing([line for key in found for line in removal_lines([key], snapshot)])
-        raise ValueError(f"{word} is a {' and a '.join(key.kind.value for key in found)}; type {lines}.")
-    if not found:
-        raise ValueError(str(find(snapshot, word, _REMOVED)))
-    return found[0]
+    matches = [key for kind in _REMOVABLE if isinstance(key := find(snapshot, name, (kind,)), Key)]
+    if len(matches) > 1:
+        lines = listing([line for key in matches for line in removal_lines([key], snapshot)])
+        raise ValueError(f"{name} is a {' and a '.join(key.kind.value for key in matches)}; type {lines}.")
+    if not matches:
+        raise ValueError(str(find(snapshot, name, _REMOVABLE)))
+    return matches[0]
 
 
 def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
     """The docker commands that remove objects of one kind: one for each node where every node has its own. A running
     container is killed first."""
     kind = keys[0].kind
-    runs = any(isinstance(one := get(snapshot, key), Container) and one.state in RUNNING for key in keys)
-    words = ("rm",) if kind is Kind.CONTAINER else (kind.value, "rm")
-    return lines_of(snapshot, keys, *words, *(("--force",) if runs else ()))
+    running = any(isinstance(container := get(snapshot, key), Container) and container.state in RUNNING for key in keys)
+    args = ("rm",) if kind is Kind.CONTAINER else (kind.value, "rm")
+    return lines_of(snapshot, keys, *args, *(("--force",) if running else ()))
 
 
-def lines_of(snapshot: Snapshot, keys: Iterable[Key], *words: str) -> tuple[str, ...]:
+def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, ...]:
     """One docker command for each node that has some of the objects: ``docker -H ssh://worker-1 stop web``. On our own
     node it says so only where another one has an object of the same name."""
     groups: dict[str, list[str]] = {}
     for key in keys:
-        if key.kind not in _OF_NODES:
+        if key.kind not in _NODE_LOCAL:
             groups.setdefault("", []).append(name_in_line(snapshot, key))
             continue
         name, node_id = name_of(snapshot, key), getattr(get(snapshot, key), "node_id", "")
-        alone = not isinstance(find(snapshot, name, (key.kind,)), str)
-        clear = node_id == "" or (node_id == snapshot.node_id and alone)
-        names = _tags_to_remove(snapshot, key) if words[:2] == ("image", "rm") else ()
-        groups.setdefault("" if clear else snapshot.node_name(node_id), []).extend(names or (name,))
+        unique = not isinstance(find(snapshot, name, (key.kind,)), str)
+        unambiguous = node_id == "" or (node_id == snapshot.node_id and unique)
+        names = _tags_to_remove(snapshot, key) if args[:2] == ("image", "rm") else ()
+        groups.setdefault("" if unambiguous else snapshot.node_name(node_id), []).extend(names or (name,))
     return tuple(
-        quoting.join(["docker", *(("-H", f"ssh://{node}") if node else ()), *words, *names])
+        quoting.join(["docker", *(("-H", f"ssh://{node}") if node else ()), *args, *names])
         for node, names in groups.items()
     )
 
@@ -219,14 +219,16 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     from backends.change.network.users import seen_from
 
     tags: Sequence[str] = getattr(get(snapshot, key), "tags", ())
-    boxes = relations(snapshot).users(key).containers
-    held = {with_tag(short_image(box.image)) for box in boxes}
+    containers = relations(snapshot).users(key).containers
+    in_use = {with_tag(short_image(container.image)) for container in containers}
     # A container whose tag has moved on knows the ID alone: one name stays for it.
-    kept = held.intersection(tags) or set(tags[:1] if boxes else ())
-    going = [tag for tag in tags if tag not in kept] or tags
+    kept = in_use.intersection(tags) or set(tags[:1] if containers else ())
+    removable = [tag for tag in tags if tag not in kept] or tags
     # The containerd store removes app:1@sha256:… together with app:1.
-    refused = image_removal(going, seen_from(snapshot, key.id.partition("/")[0])).refused if len(going) > 1 else {}
-    return [tag for tag in going if refused.get(tag) != NO_SUCH_IMAGE]
+    refused = (
+        image_removal(removable, seen_from(snapshot, key.id.partition("/")[0])).refused if len(removable) > 1 else {}
+    )
+    return [tag for tag in removable if refused.get(tag) != NO_SUCH_IMAGE]
 
 
 def name_in_line(snapshot: Snapshot, key: Key) -> str:
@@ -235,20 +237,20 @@ def name_in_line(snapshot: Snapshot, key: Key) -> str:
     return name if find(snapshot, name, (key.kind,)) == key else key.id
 
 
-def _scales(context: ActionContext) -> Applies:
+def _can_scale(context: ActionContext) -> Applies:
     service = get(context.snapshot, context.target) if context.target else None
     if isinstance(service, Service) and service.mode not in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         return f"{service.name} is {service.mode.value}: it runs once on each node that its constraints allow"
-    return there(context)
+    return can_change_row(context)
 
 
-def _typed(context: ActionContext) -> None:
+def _run_typed(context: ActionContext) -> None:
     *lines, typed = context.arguments
     context.ui.change(*lines, targets=context.targets, typed=typed)
 
 
 #: Runs the docker commands that a line at ``:`` comes to. Its arguments are those lines, then the line as it was typed.
-LINE = ActionSpec(id="change.line", title="change", help="Runs a docker command.", changes=True, run=_typed)
+LINE = ActionSpec(id="change.line", title="change", help="Runs a docker command.", changes=True, run=_run_typed)
 
 
 def _plan(context: ActionContext) -> None:
@@ -264,13 +266,13 @@ def _service(
     title: str,
     help: str,
     key: str,
-    lines: MakesLines,
+    lines: LineBuilder,
     *,
     verb: str = "",
     prompt: str = "",
     arguments: str = "[SERVICE]",
     footer: int,
-    when: Callable[[ActionContext], Applies] = there,
+    when: Callable[[ActionContext], Applies] = can_change_row,
 ) -> ActionSpec:
     """A change of services: by key for the rows, where there is a ``prompt`` after that; by verb for a name too."""
     return ActionSpec(
@@ -301,7 +303,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         prompt="scale",
         arguments="SERVICE=REPLICAS",
         footer=2,
-        when=_scales,
+        when=_can_scale,
     ),
     _service(
         "image",
@@ -337,7 +339,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         views=frozenset({"nodes"}),
         footer=2,
         changes=True,
-        when=there,
+        when=can_change_row,
         run=Prompts("node"),
     ),
     ActionSpec(

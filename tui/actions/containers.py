@@ -9,19 +9,19 @@ import msgspec
 
 from backends.model import RUNNING, Container, Ipam, Key, Kind, Network, Volume
 from tui.actions.changing import lines_of, removal_lines
-from tui.actions.entering import entrances
+from tui.actions.exec_targets import exec_targets
+from tui.actions.handlers import MakesChange
 from tui.actions.objects import find, get
 from tui.actions.opening import GoTo
-from tui.actions.runs import MakesChange
-from tui.actions.shell import container_for, reaches
-from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, MakesLines
+from tui.actions.shell import connects_on_demand, container_for
+from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
 from tui.actions.views import LIST_IDS
-from tui.places import Place
+from tui.locations import Location
 
 _CONTAINER = frozenset({Kind.CONTAINER})
 _CONTAINERS = frozenset({"containers", "top"})
 #: Kinds whose rows ``ctrl+d`` removes with one docker command.
-_REMOVED = (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET, Kind.STACK)
+_REMOVABLE = (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET, Kind.STACK)
 
 
 def _exists(context: ActionContext) -> Applies:
@@ -31,61 +31,61 @@ def _exists(context: ActionContext) -> Applies:
 
 def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
     """The containers that were named, by the names of their tasks too, else those of the rows."""
-    found = []
+    named = []
     for word in context.arguments:
         key: Key | str = find(context.snapshot, word, (Kind.CONTAINER, Kind.TASK))
         if isinstance(key, Key) and key.kind is Kind.TASK:
-            held = container_for(context.snapshot, key)
-            key = held if isinstance(held, str) else held.key
+            container = container_for(context.snapshot, key)
+            key = container if isinstance(container, str) else container.key
         if isinstance(key, str):
             raise ValueError(key)
-        found.append(key)
-    keys = tuple(found) or context.targets
+        named.append(key)
+    keys = tuple(named) or context.targets
     if not keys or any(key.kind is not Kind.CONTAINER for key in keys):
         raise ValueError(f":{verb} needs the name of a container.")
     return keys
 
 
-def _top_place(context: ActionContext) -> Place:
+def _top_location(context: ActionContext) -> Location:
     """Where ``:top`` goes. Raises ``ValueError`` where the name means no container."""
     if not context.arguments:
-        return Place("top")
+        return Location("top")
     if len(context.arguments) > 1:
         raise ValueError(":top takes one name.")
     snapshot, name = context.snapshot, context.arguments[0]
     key = find(snapshot, name, (Kind.CONTAINER, Kind.TASK))
     if isinstance(key, str):
         if snapshot.is_manager and Kind.TASK not in snapshot.listed:
-            return Place("top", filter=name)  # there it appears when its tasks are listed
+            return Location("top", filter=name)  # there it appears when its tasks are listed
         raise ValueError(key)
     if key.kind is Kind.TASK:
-        found = entrances(snapshot, key, reaching=reaches(context.ui))
-        if isinstance(found, str):
-            raise ValueError(found)
+        targets = exec_targets(snapshot, key, can_connect=connects_on_demand(context.ui))
+        if isinstance(targets, str):
+            raise ValueError(targets)
         key = Key(Kind.CONTAINER, snapshot.tasks[key.id].container_id)
-    return Place("inside", (key,))
+    return Location("inside", (key,))
 
 
-def _top_told(context: ActionContext) -> str:
-    place = _top_place(context)
-    return f"Shows the processes of {context.arguments[0]}." if place.scope else "Shows the busiest containers."
+def _top_preview(context: ActionContext) -> str:
+    location = _top_location(context)
+    return f"Shows the processes of {context.arguments[0]}." if location.scope else "Shows the busiest containers."
 
 
-def _does(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> MakesLines:
+def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
     """Makes the lines of a docker command for containers. With ``other``, rows that are all in none of ``states`` get
     that one instead: a stopped container is started."""
 
     def lines(context: ActionContext) -> ChangeLines:
         keys = _containers(context, verb)
-        known = [found for key in keys if isinstance(found := get(context.snapshot, key), Container)]
-        word = other if other and not any(one.state in states for one in known) else verb
-        return ChangeLines(lines_of(context.snapshot, keys, word), () if context.arguments else keys)
+        containers = [container for key in keys if isinstance(container := get(context.snapshot, key), Container)]
+        command = other if other and not any(one.state in states for one in containers) else verb
+        return ChangeLines(lines_of(context.snapshot, keys, command), () if context.arguments else keys)
 
     return lines
 
 
 def _spec(
-    verb: str, title: str, help: str, key: str = "", lines: MakesLines | None = None, footer: int = 0
+    verb: str, title: str, help: str, key: str = "", lines: LineBuilder | None = None, footer: int = 0
 ) -> ActionSpec:
     """A change of containers: by key for the rows, by verb for names too."""
     return ActionSpec(
@@ -100,10 +100,10 @@ def _spec(
         arguments="[CONTAINER]",
         footer=footer,
         changes=True,
-        later=True,
+        low_priority=True,
         when=_exists,
-        lines=_does(verb),
-        run=MakesChange(lines or _does(verb)),
+        lines=_line_builder(verb),
+        run=MakesChange(lines or _line_builder(verb)),
     )
 
 
@@ -111,30 +111,30 @@ def _remove(context: ActionContext) -> ChangeLines:
     return ChangeLines(removal_lines(context.targets, context.snapshot), context.targets)
 
 
-def edits(*words: str, behind: str = " ") -> Callable[[ActionContext], None]:
+def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], None]:
     """Opens the ``:`` line with a docker command for the row, to be completed there."""
 
     def run(context: ActionContext) -> None:
-        for line in lines_of(context.snapshot, context.targets, *words):
-            context.ui.edit_command(f"{line}{behind}")
+        for line in lines_of(context.snapshot, context.targets, *args):
+            context.ui.edit_command(f"{line}{suffix}")
 
     return run
 
 
-def _again(context: ActionContext) -> None:
+def _duplicate(context: ActionContext) -> None:
     """Opens the ``:`` line with the command that makes another network or volume like the one under the cursor; its
     name is typed over."""
     from backends.change.line import render
-    from backends.change.network.again import network_again
-    from backends.change.volume.verbs import volume_again
+    from backends.change.network.reconstruct import recreate_request
+    from backends.change.volume.verbs import recreate_volume_request
 
-    found = get(context.snapshot, context.target) if context.target is not None else None
-    if isinstance(found, Network):
-        bare = msgspec.structs.replace(found, ipam=Ipam(driver=found.ipam.driver, options=found.ipam.options))
-        context.ui.edit_command(render(network_again(bare)))
-    elif isinstance(found, Volume):
-        node = "" if found.node_id == context.snapshot.node_id else context.snapshot.node_name(found.node_id)
-        context.ui.edit_command(render(replace(volume_again(found), node=node)))
+    source = get(context.snapshot, context.target) if context.target is not None else None
+    if isinstance(source, Network):
+        bare = msgspec.structs.replace(source, ipam=Ipam(driver=source.ipam.driver, options=source.ipam.options))
+        context.ui.edit_command(render(recreate_request(bare)))
+    elif isinstance(source, Volume):
+        node = "" if source.node_id == context.snapshot.node_id else context.snapshot.node_name(source.node_id)
+        context.ui.edit_command(render(replace(recreate_volume_request(source), node=node)))
 
 
 CONTAINERS: tuple[ActionSpec, ...] = (
@@ -143,7 +143,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         "stop, start",
         "Stops the container; one that is stopped is started.",
         "s",
-        _does("stop", "start", RUNNING),
+        _line_builder("stop", "start", RUNNING),
         footer=2,
     ),
     _spec("start", "start", "Starts the container."),
@@ -152,7 +152,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         "pause",
         "Pauses the container; one that is paused goes on.",
         "p",
-        _does("pause", "unpause", frozenset({"running"})),
+        _line_builder("pause", "unpause", frozenset({"running"})),
     ),
     _spec("unpause", "unpause", "Lets a paused container go on."),
     _spec("restart", "restart", "Restarts the container, with the data it has.", "r", footer=3),
@@ -163,7 +163,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         title="processes",
         help="Shows the processes of the container, live, and the files that it changed.",
         keys=("i",),
-        later=True,
+        low_priority=True,
         kinds=_CONTAINER,
         views=LIST_IDS | {"describe"},
         verb="processes",
@@ -178,8 +178,8 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         group="Views",
         verb="top",
         arguments="[CONTAINER]",
-        told=_top_told,
-        run=lambda context: context.ui.go(_top_place(context)),
+        preview=_top_preview,
+        run=lambda context: context.ui.go(_top_location(context)),
     ),
     ActionSpec(
         id="container.rename",
@@ -189,9 +189,9 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         kinds=_CONTAINER,
         views=_CONTAINERS,
         changes=True,
-        later=True,
+        low_priority=True,
         when=_exists,
-        run=edits("rename"),
+        run=prefill_command("rename"),
     ),
     ActionSpec(
         id="container.edit",
@@ -201,21 +201,21 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         kinds=_CONTAINER,
         views=_CONTAINERS,
         changes=True,
-        later=True,
+        low_priority=True,
         when=_exists,
-        run=edits("update", behind=" --"),
+        run=prefill_command("update", suffix=" --"),
     ),
     ActionSpec(
         id="object.remove",
         title="remove",
         help="Removes it on its node, after showing what is lost and who uses it.",
         keys=("ctrl+d",),
-        kinds=frozenset(_REMOVED),
+        kinds=frozenset(_REMOVABLE),
         several=True,
-        views=frozenset(f"{kind.value}s" for kind in _REMOVED),
+        views=frozenset(f"{kind.value}s" for kind in _REMOVABLE),
         footer=8,
         changes=True,
-        later=True,
+        low_priority=True,
         when=_exists,
         run=MakesChange(_remove),
     ),
@@ -227,8 +227,8 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         kinds=frozenset({Kind.NETWORK, Kind.VOLUME}),
         views=frozenset({"networks", "volumes"}),
         changes=True,
-        later=True,
+        low_priority=True,
         when=_exists,
-        run=_again,
+        run=_duplicate,
     ),
 )

@@ -30,39 +30,39 @@ class CopyLine(Struct, frozen=True):
 _LONG = {"--follow-link": "-L", "--archive": "-a", "--quiet": "-q"}
 
 
-def copied_by(line: str) -> str:
+def cp_arguments(line: str) -> str:
     """Returns what stands behind ``cp`` in a docker command, which may name its node; empty for any other."""
-    found = re.match(r"docker (?:-H ssh://\S+ )?cp (.+)", line, re.DOTALL)
-    return found[1] if found else ""
+    match = re.match(r"docker (?:-H ssh://\S+ )?cp (.+)", line, re.DOTALL)
+    return match[1] if match else ""
 
 
-def parse_copy(words: Sequence[str]) -> CopyLine:
+def parse_copy(args: Sequence[str]) -> CopyLine:
     """Reads two places, one of them in a container. Raises ``ValueError`` with a sentence."""
-    end = words.index("--") if "--" in words else len(words)
-    if "-" in words:
+    end = args.index("--") if "--" in args else len(args)
+    if "-" in args:
         raise ValueError("cp copies no streams; dnet-tui exec -i NAME -- tar x reads one")
-    options = [_LONG.get(word, word) for word in words[:end] if word.startswith("-")]
+    options = [_LONG.get(word, word) for word in args[:end] if word.startswith("-")]
     for option in options:
         if not re.fullmatch("-[Laq]+", option):
             raise ValueError(f"cp takes no {option}; it has -L (follow a link) and -a (set the owner)")
-    words = [*(word for word in words[:end] if not word.startswith("-")), *words[end + 1 :]]
-    if "" in words:
+    args = [*(word for word in args[:end] if not word.startswith("-")), *args[end + 1 :]]
+    if "" in args:
         raise ValueError("a path is empty; . is the current folder")
-    if len(words) != 2:
+    if len(args) != 2:
         raise ValueError("cp needs a source and a target: cp NAME:PATH LOCAL, or cp LOCAL NAME:PATH")
-    source, target = (_in_container(word) for word in words)
+    source, target = (_split_container_path(word) for word in args)
     if (source is None) == (target is None):
         where = "this machine" if source is None else "containers"
         raise ValueError(f"both are on {where}; one of them has to be NAME:PATH in a container")
     name, path = source or target or ("", "")
     if not name:
-        raise ValueError(f"{words[0] if source else words[1]} has no container before the colon")
+        raise ValueError(f"{args[0] if source else args[1]} has no container before the colon")
     # As in docker, a path without a slash in front begins at the root.
-    local, letters = words[1] if source else words[0], "".join(options)
+    local, letters = args[1] if source else args[0], "".join(options)
     return CopyLine(name, f"/{path.lstrip('/')}", local, target is not None, "L" in letters, "a" in letters)
 
 
-def _in_container(word: str) -> tuple[str, str] | None:
+def _split_container_path(arg: str) -> tuple[str, str] | None:
     """Parts ``NAME:PATH``; a local path with a colon begins with ``/``, ``.`` or ``~``."""
-    name, colon, path = word.partition(":")
-    return (name, path) if colon and not word.startswith(("/", ".", "~")) else None
+    name, colon, path = arg.partition(":")
+    return (name, path) if colon and not arg.startswith(("/", ".", "~")) else None

@@ -34,7 +34,7 @@ def show_command(key: Key, snapshot: Snapshot) -> str:
 
 
 def _id(key: Key, snapshot: Snapshot) -> str:
-    found = get(snapshot, key)
+    obj = get(snapshot, key)
     if key.kind in (Kind.VOLUME, Kind.IMAGE):
-        return getattr(found, "image_id", "") or getattr(found, "name", "") or key.id.partition("/")[2]
+        return getattr(obj, "image_id", "") or getattr(obj, "name", "") or key.id.partition("/")[2]
     return key.id

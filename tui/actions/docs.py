@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from tui.actions.arrange import Tables
+from tui.actions.keys.modes import MODES
 from tui.actions.keys.names import display, parse_key
-from tui.actions.keys.own import MODES
 from tui.actions.keys.presets import PRESETS
 from tui.actions.line.filter import EXAMPLES
 from tui.actions.registry import actions_for
@@ -52,7 +52,7 @@ def docs(tables: Tables) -> str:
             parts.append(
                 f"## {heading}\n\n| Key | `:` | Where | Does | id |\n|--|--|--|--|--|\n" + "\n".join(rows) + "\n"
             )
-    parts.append(_own([action for action in actions if action.mode]))
+    parts.append(_mode_section([action for action in actions if action.mode]))
     parts.append(_sorting(tables))
     parts.append("## Filter\n\n| Write | Shows rows where |\n|--|--|\n" + "\n".join(_filter_rows()) + "\n")
     parts.append("## Presets\n\n" + "\n".join(_presets()) + "\n")
@@ -67,7 +67,7 @@ def _row(action: ActionSpec) -> str:
     return f"| {keys} | {verb} | {_where(action)} | {_cell(action.help)} | `{action.id}` |"
 
 
-def _own(actions: Sequence[ActionSpec]) -> str:
+def _mode_section(actions: Sequence[ActionSpec]) -> str:
     rows = [_OWN, "| Key | Where | Does | id |", "|--|--|--|--|"]
     for action in actions:
         mode = MODES[action.mode]

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from backends.model import Kind
 from backends.state.findings import DOCTOR
-from tui.actions.runs import Opens, page_action
+from tui.actions.handlers import Opens, page_action
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
-def _is_examined(context: ActionContext) -> Applies:
+def _is_doctor_row(context: ActionContext) -> Applies:
     return True if context.target == DOCTOR else "only what the doctor has found opens its page"
 
 
-EXAMINING: tuple[ActionSpec, ...] = (
+DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="doctor",
         title="doctor",
@@ -26,14 +26,16 @@ EXAMINING: tuple[ActionSpec, ...] = (
         title="evidence",
         help="Shows the evidence for what the doctor has found, and the mend.",
         keys=("enter",),
-        later=True,
+        low_priority=True,
         kinds=frozenset({Kind.SWARM}),
         views=frozenset({"overview"}),
         footer=1,
-        when=_is_examined,
+        when=_is_doctor_row,
         run=Opens("doctor"),
     ),
-    page_action("doctor.open", "evidence", "Shows the evidence.", "enter", call="activate", footer=1, later=True),
+    page_action(
+        "doctor.open", "evidence", "Shows the evidence.", "enter", call="activate", footer=1, low_priority=True
+    ),
     page_action(
         "doctor.copy",
         "copy the mend",
@@ -42,8 +44,8 @@ EXAMINING: tuple[ActionSpec, ...] = (
         call="copy-command",
         panes=frozenset({"list"}),
         footer=2,
-        later=True,
+        low_priority=True,
     ),
-    page_action("doctor.trace", "trace", "Traces between two that suffer from it.", "T", footer=4, later=True),
-    page_action("doctor.run", "run again", "Examines everything again.", "r", footer=3, later=True),
+    page_action("doctor.trace", "trace", "Traces between two that suffer from it.", "T", footer=4, low_priority=True),
+    page_action("doctor.run", "run again", "Examines everything again.", "r", footer=3, low_priority=True),
 )

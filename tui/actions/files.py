@@ -6,14 +6,14 @@ from backends.model import Key, Kind, Snapshot
 from backends.quoting import command_line
 from backends.state.relations import relations
 from tui.actions.copy_line import CopyLine, parse_copy
-from tui.actions.entering import HELD, entrances
+from tui.actions.exec_targets import EXEC_KINDS, exec_targets
+from tui.actions.handlers import page_action
 from tui.actions.objects import find, name_of
-from tui.actions.runs import page_action
-from tui.actions.shell import ORDER, reaches
+from tui.actions.shell import LOOKUP_ORDER, connects_on_demand
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
 from tui.details.container import container_name
-from tui.places import Place
+from tui.locations import Location
 
 _VIEW = frozenset({"files"})
 
@@ -22,35 +22,35 @@ def _container(context: ActionContext, key: Key) -> Key | str:
     """The container whose files are meant, also a stopped one; a sentence part where there is none."""
     if key.kind is Kind.CONTAINER and key.id in context.snapshot.containers:
         return key
-    held = entrances(context.snapshot, key, reaching=reaches(context.ui))
-    return held if isinstance(held, str) else held[0].key
+    targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
+    return targets if isinstance(targets, str) else targets[0].key
 
 
-def place_of(context: ActionContext, key: Key) -> Place | str:
+def files_location(context: ActionContext, key: Key) -> Location | str:
     """The folder that ``f`` opens: the root of a container, or a volume where a container has it, if possible a running
     one. A sentence part where there is none."""
     if key.kind is not Kind.VOLUME:
-        found = _container(context, key)
-        return found if isinstance(found, str) else Place("files", (found,), argument="/")
+        container_key = _container(context, key)
+        return container_key if isinstance(container_key, str) else Location("files", (container_key,), argument="/")
     name = name_of(context.snapshot, key)
     users = sorted(relations(context.snapshot).users(key).containers, key=lambda c: c.state != "running")
     for container in users:
         for mount in container.mounts:
             if mount.name == name:
-                return Place("files", (container.key,), argument=mount.destination)
+                return Location("files", (container.key,), argument=mount.destination)
     command = command_line("docker create -v", f"{name}:/data", "IMAGE")
     return f"no container has it; one that need not run would do: {command}"
 
 
 def _can_open(context: ActionContext) -> Applies:
-    found = place_of(context, context.target) if context.target is not None else ""
-    return found if isinstance(found, str) else True
+    location = files_location(context, context.target) if context.target is not None else ""
+    return location if isinstance(location, str) else True
 
 
 def _open(context: ActionContext) -> None:
-    found = place_of(context, context.target) if context.target is not None else ""
-    if isinstance(found, Place):
-        context.ui.go(found)
+    location = files_location(context, context.target) if context.target is not None else ""
+    if isinstance(location, Location):
+        context.ui.go(location)
 
 
 def short_name(snapshot: Snapshot, key: Key) -> str:
@@ -59,20 +59,20 @@ def short_name(snapshot: Snapshot, key: Key) -> str:
     return container_name(container, snapshot) if container is not None else name_of(snapshot, key)
 
 
-def _meant(context: ActionContext) -> tuple[Key, str, CopyLine]:
+def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:
     """Reads the places of a copy. Raises ``ValueError`` with a sentence."""
     copied = parse_copy(context.arguments)
-    key = find(context.snapshot, copied.name, ORDER)
-    found = key if isinstance(key, str) else _container(context, key)
-    if isinstance(found, str):
-        raise ValueError(found)
+    key = find(context.snapshot, copied.name, LOOKUP_ORDER)
+    container = key if isinstance(key, str) else _container(context, key)
+    if isinstance(container, str):
+        raise ValueError(container)
     if copied.into and context.ui.readonly:
         raise ValueError("this session is read-only")
-    return found, short_name(context.snapshot, found), copied
+    return container, short_name(context.snapshot, container), copied
 
 
-def _told(context: ActionContext) -> str:
-    _, name, copied = _meant(context)
+def _preview(context: ActionContext) -> str:
+    _, name, copied = _parse_arguments(context)
     if copied.into:
         return f"Copies {copied.local} of this machine to {copied.path} in {name}."
     return f"Copies {copied.path} in {name} to {copied.local} on this machine."
@@ -80,9 +80,9 @@ def _told(context: ActionContext) -> str:
 
 def _copy(context: ActionContext) -> None:
     try:
-        key, name, copied = _meant(context)
+        key, name, copied = _parse_arguments(context)
     except ValueError as problem:
-        context.ui.say(f"{problem}.", bad=True)
+        context.ui.show_message(f"{problem}.", bad=True)
         return
     into = "in" if copied.into else ""
     context.ui.call("copy-files", key.kind.value, key.id, name, copied.path, copied.local, into, *copied.flags)
@@ -94,12 +94,12 @@ FILES: tuple[ActionSpec, ...] = (
         title="files",
         help="Shows the files of the container or volume, on any node; no shell is needed.",
         keys=("f",),
-        kinds=HELD | {Kind.VOLUME},
+        kinds=EXEC_KINDS | {Kind.VOLUME},
         views=LIST_IDS | {"describe"},
         verb="files",
         arguments="[NAME]",
         when=_can_open,
-        later=True,
+        low_priority=True,
         run=_open,
     ),
     ActionSpec(
@@ -109,7 +109,7 @@ FILES: tuple[ActionSpec, ...] = (
         group="Object",
         verb="cp",
         arguments="[-L] [-a] NAME:PATH LOCAL, or LOCAL NAME:PATH",
-        told=_told,
+        preview=_preview,
         run=_copy,
     ),
     page_action(
@@ -119,9 +119,9 @@ FILES: tuple[ActionSpec, ...] = (
         "enter",
         panes=frozenset({"list"}),
         footer=1,
-        later=True,
+        low_priority=True,
     ),
-    page_action("files.up", "folder above", "Goes to the folder above.", "backspace", "u", later=True),
+    page_action("files.up", "folder above", "Goes to the folder above.", "backspace", "u", low_priority=True),
     page_action(
         "files.edit",
         "edit",
@@ -129,7 +129,7 @@ FILES: tuple[ActionSpec, ...] = (
         "e",
         footer=2,
         changes=True,
-        later=True,
+        low_priority=True,
     ),
     page_action(
         "files.out",
@@ -139,7 +139,7 @@ FILES: tuple[ActionSpec, ...] = (
         footer=3,
         verb="get",
         arguments="LOCAL",
-        later=True,
+        low_priority=True,
     ),
     page_action(
         "files.in",
@@ -150,7 +150,9 @@ FILES: tuple[ActionSpec, ...] = (
         verb="put",
         arguments="LOCAL",
         changes=True,
-        later=True,
+        low_priority=True,
     ),
-    page_action("files.end", "end copy", "Ends the newest copy; nothing half done is left.", "ctrl+x", later=True),
+    page_action(
+        "files.end", "end copy", "Ends the newest copy; nothing half done is left.", "ctrl+x", low_priority=True
+    ),
 )

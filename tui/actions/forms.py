@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from backends.model import Kind
-from tui.actions.runs import OpensForm, manager, there
+from tui.actions.handlers import OpensForm, can_change_row, needs_manager
 from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
 _KEYS = {"new": "n", "edit": "E", "duplicate": "D"}
@@ -18,36 +18,36 @@ def opens_form(
     *,
     title: str = "",
     footer: int = 0,
-    later: bool = False,
+    low_priority: bool = False,
     when: Callable[[ActionContext], Applies] | None = None,
 ) -> ActionSpec:
     """The action ``service.new``, ``service.edit`` or ``service.duplicate`` in the list of services: the first is
     about no row, the second stands on the describe page too."""
-    noun, _, does = id.partition(".")
-    of_row = does != "new"
+    noun, _, operation = id.partition(".")
+    of_row = operation != "new"
     return ActionSpec(
         id=id,
-        title=title or does,
+        title=title or operation,
         help=help,
-        keys=(_KEYS[does],),
+        keys=(_KEYS[operation],),
         kinds=frozenset({Kind(noun)} if of_row else ()),
-        views=frozenset({f"{noun}s", "describe"} if does == "edit" else {f"{noun}s"}),
+        views=frozenset({f"{noun}s", "describe"} if operation == "edit" else {f"{noun}s"}),
         group="" if of_row else "Object",
         footer=footer,
         changes=True,
-        later=later,
-        when=when or (there if of_row else manager),
+        low_priority=low_priority,
+        when=when or (can_change_row if of_row else needs_manager),
         run=OpensForm(form, of_row),
     )
 
 
-def _of_data(noun: str) -> tuple[ActionSpec, ...]:
+def _data_forms(noun: str) -> tuple[ActionSpec, ...]:
     """The forms of configs or secrets."""
     new = f"Creates a {noun} from typed text, your editor or a file."
     edit = f"Makes the next version of the {noun} in your editor, and moves its services over to it."
     return (
-        opens_form(f"{noun}.new", f"{noun}-create", new, footer=2, later=True),
-        opens_form(f"{noun}.edit", f"{noun}-next", edit, footer=3, later=True),
+        opens_form(f"{noun}.new", f"{noun}-create", new, footer=2, low_priority=True),
+        opens_form(f"{noun}.edit", f"{noun}-next", edit, footer=3, low_priority=True),
     )
 
 
@@ -57,14 +57,14 @@ FORMS: tuple[ActionSpec, ...] = (
         "container-run",
         "Runs a container from an image, on a node and networks of your choice.",
         footer=5,
-        later=True,
+        low_priority=True,
         when=always,
     ),
     opens_form(
         "container.duplicate",
         "container-again",
         "Runs another container with the settings of this one.",
-        later=True,
+        low_priority=True,
         when=always,
     ),
     opens_form(
@@ -72,12 +72,12 @@ FORMS: tuple[ActionSpec, ...] = (
     ),
     opens_form("service.edit", "service-edit", "Edits the service; says first what restarts.", footer=6),
     opens_form("service.duplicate", "service-duplicate", "Creates a service from the settings of this one."),
-    *_of_data("config"),
-    *_of_data("secret"),
+    *_data_forms("config"),
+    *_data_forms("secret"),
     opens_form(
         "config.duplicate",
         "config-duplicate",
         "Creates a config from the content and labels of this one.",
-        later=True,
+        low_priority=True,
     ),
 )

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from backends.model import Key, Snapshot
-from tui.actions.entering import HELD, entrances
+from tui.actions.exec_targets import EXEC_KINDS, exec_targets
+from tui.actions.handlers import Opens, page_action
 from tui.actions.objects import find
-from tui.actions.runs import Opens, page_action
-from tui.actions.shell import ORDER, can_enter, reaches
+from tui.actions.shell import LOOKUP_ORDER, can_exec, connects_on_demand
 from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
 from tui.actions.views import LIST_IDS
 from tui.details.container import container_name
@@ -21,10 +21,10 @@ _NEEDS = "a port needs"
 _PORTS = re.compile(r"(\d{1,5})(?::(\d{1,5}))?", re.ASCII)
 
 
-def ports(text: str) -> tuple[int, int]:
+def parse_ports(text: str) -> tuple[int, int]:
     """Reads ``PORT[:LOCAL]``; a local port of 0 leaves the choice open. Raises ``ValueError`` with a sentence."""
-    found = _PORTS.fullmatch(text)
-    port, local = (int(part or 0) for part in found.groups()) if found else (0, 0)
+    match = _PORTS.fullmatch(text)
+    port, local = (int(part or 0) for part in match.groups()) if match else (0, 0)
     if not 0 < port < 65536 or local > 65535:
         raise ValueError(f"{text} is no port; give PORT or PORT:LOCAL, such as 80:8080, each from 1 to 65535")
     return port, local
@@ -40,22 +40,22 @@ def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
         raise ValueError(f"{text} and {'--port' if port else '--local'} both name a port; give only one of them")
     if not text and not port:
         raise ValueError("--local needs the container's port, too: --port PORT")
-    inner, outer = ports(text or port)
+    inner, outer = parse_ports(text or port)
     return inner, int(local or outer)
 
 
 def exposed(ui: Ui, snapshot: Snapshot, key: Key) -> list[int]:
     """The TCP ports that the container of an object declares."""
-    held = entrances(snapshot, key, reaching=reaches(ui))
-    container = None if isinstance(held, str) else snapshot.containers.get(held[0].key.id)
+    targets = exec_targets(snapshot, key, can_connect=connects_on_demand(ui))
+    container = None if isinstance(targets, str) else snapshot.containers.get(targets[0].key.id)
     return sorted({p.container_port for p in container.ports if p.protocol == "tcp"}) if container is not None else []
 
 
 def _can_forward(context: ActionContext) -> Applies:
-    return can_enter(context, _NEEDS)
+    return can_exec(context, _NEEDS)
 
 
-def _ask(context: ActionContext) -> None:
+def _prompt(context: ActionContext) -> None:
     """Opens the line with the first port that the container declares. Without one, ``--port`` keeps completion from
     proposing other containers."""
     declared = exposed(context.ui, context.snapshot, context.targets[0])
@@ -72,57 +72,61 @@ class _Request(NamedTuple):
 
 def _split_options(arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
     """Separates options from other words. Raises ``ValueError`` with a sentence."""
-    words: list[str] = []
+    positional: list[str] = []
     options: dict[str, str] = {}
     rest = iter(arguments)
-    for word in rest:
-        name, equals, value = word.partition("=")
-        if not word.startswith("--"):
-            words.append(word)
+    for arg in rest:
+        name, equals, value = arg.partition("=")
+        if not arg.startswith("--"):
+            positional.append(arg)
         elif name in options:
             raise ValueError(f"{name} is given twice")
-        elif word == "--all-users":
+        elif arg == "--all-users":
             options[name] = "yes"
         elif name in ("--port", "--local"):
             options[name] = value if equals else next(rest, "")
             if not options[name]:
                 raise ValueError(f"{name} needs a value: {name} PORT")
         else:
-            raise ValueError(f"forward takes --port PORT, --local PORT and --all-users, not {word}")
-    return words, options
+            raise ValueError(f"forward takes --port PORT, --local PORT and --all-users, not {arg}")
+    return positional, options
 
 
-def _meant(context: ActionContext) -> _Request:
+def _parse_arguments(context: ActionContext) -> _Request:
     """Reads ``NAME PORT[:LOCAL]`` and options; without ``NAME`` the row is meant. Raises ``ValueError`` with a
     sentence."""
     names, options = _split_options(context.arguments)
     text = names.pop() if len(names) > ("--port" in options) else ""
-    row = next((key for key in context.targets if key.kind in HELD), None)
-    key = find(context.snapshot, names[0], ORDER) if names else row
+    row = next((key for key in context.targets if key.kind in EXEC_KINDS), None)
+    key = find(context.snapshot, names[0], LOOKUP_ORDER) if names else row
     if key is None or not (text or "--port" in options) or len(names) > 1:
         what = "a container and a port: :forward" if row is None else "a port: :forward PORT, or"
         raise ValueError(f"forward needs {what} NAME PORT")
     port, local = explicit_ports(text, options.get("--port", ""), options.get("--local", ""))
-    held = key if isinstance(key, str) else entrances(context.snapshot, key, reaching=reaches(context.ui), needs=_NEEDS)
-    if isinstance(held, str):
-        raise ValueError(held)
-    container = context.snapshot.containers.get(held[0].key.id)
-    name = container_name(container, context.snapshot) if container is not None else held[0].name
-    return _Request(held[0].key, name, port, local, "--all-users" in options)
+    targets = (
+        key
+        if isinstance(key, str)
+        else exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui), needs=_NEEDS)
+    )
+    if isinstance(targets, str):
+        raise ValueError(targets)
+    container = context.snapshot.containers.get(targets[0].key.id)
+    name = container_name(container, context.snapshot) if container is not None else targets[0].name
+    return _Request(targets[0].key, name, port, local, "--all-users" in options)
 
 
-def _told(context: ActionContext) -> str:
-    _, name, port, local, all_users = _meant(context)
-    here = f"local port {local}" if local else "a local port"
+def _preview(context: ActionContext) -> str:
+    _, name, port, local, all_users = _parse_arguments(context)
+    source = f"local port {local}" if local else "a local port"
     users = "all users here" if all_users or sys.platform != "linux" else "you only"
-    return f"Forwards {here} → port {port} of {name}, for {users}."
+    return f"Forwards {source} → port {port} of {name}, for {users}."
 
 
 def _forward(context: ActionContext) -> None:
     try:
-        key, name, port, local, all_users = _meant(context)
+        key, name, port, local, all_users = _parse_arguments(context)
     except ValueError as problem:
-        context.ui.say(f"{problem}.", bad=True)
+        context.ui.show_message(f"{problem}.", bad=True)
         return
     context.ui.call("forward", key.kind.value, key.id, name, str(port), str(local), "yes" if all_users else "")
 
@@ -133,12 +137,12 @@ FORWARDING: tuple[ActionSpec, ...] = (
         title="forward port",
         help="Makes a TCP port of the container reachable on this machine, until dnet-tui ends.",
         keys=("F",),
-        later=True,
-        kinds=HELD,
+        low_priority=True,
+        kinds=EXEC_KINDS,
         views=LIST_IDS | {"describe"},
         changes=True,
         when=_can_forward,
-        run=_ask,
+        run=_prompt,
     ),
     ActionSpec(
         id="forward.port",
@@ -148,7 +152,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
         verb="forward",
         arguments="[NAME] PORT[:LOCAL]",
         changes=True,
-        told=_told,
+        preview=_preview,
         run=_forward,
     ),
     ActionSpec(
@@ -160,7 +164,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
         run=Opens("forwards"),
     ),
     page_action(
-        "forward.end", "close", "Closes the port on this machine.", "ctrl+d", views=_VIEW, later=True, footer=1
+        "forward.end", "close", "Closes the port on this machine.", "ctrl+d", views=_VIEW, low_priority=True, footer=1
     ),
     page_action(
         "forward.copy",
@@ -168,7 +172,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
         "Copies the address on this machine. Works over SSH.",
         "c",
         views=_VIEW,
-        later=True,
+        low_priority=True,
         panes=frozenset({"list"}),
         footer=2,
     ),

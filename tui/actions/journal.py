@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.runs import Opens, Prompts, page_action
+from tui.actions.handlers import Opens, Prompts, page_action
 from tui.actions.spec import ActionSpec
 
 _VIEW = frozenset({"journal"})

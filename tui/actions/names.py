@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from backends.model import Kind
+from tui.actions.handlers import page_action
 from tui.actions.opening import GoTo
-from tui.actions.runs import page_action
 from tui.actions.spec import ActionSpec
 from tui.actions.views import LIST_IDS
 
@@ -14,7 +14,7 @@ NAMES: tuple[ActionSpec, ...] = (
         title="names",
         help="Shows what its resolver answers for each name that it may use, beside what the swarm means.",
         keys=("e",),
-        later=True,
+        low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER}),
         views=(LIST_IDS | {"describe"}) - {"names"},
         verb="names",
@@ -22,16 +22,22 @@ NAMES: tuple[ActionSpec, ...] = (
         run=GoTo("names"),
     ),
     page_action(
-        "names.trace", "trace to it", "Traces the way to what the name means.", "enter", "T", later=True, footer=1
+        "names.trace",
+        "trace to it",
+        "Traces the way to what the name means.",
+        "enter",
+        "T",
+        low_priority=True,
+        footer=1,
     ),
-    page_action("names.ask", "ask again", "Asks for all names again.", "r", later=True, footer=3),
+    page_action("names.ask", "ask again", "Asks for all names again.", "r", low_priority=True, footer=3),
     page_action(
         "names.copy",
         "copy the mend",
         "Copies the command that mends the fault; without a fault the name. Works over SSH.",
         "c",
         panes=frozenset({"list"}),
-        later=True,
+        low_priority=True,
         footer=2,
     ),
 )

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from tui.actions.runs import Calls
+from tui.actions.handlers import Calls
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import LIST_IDS, LISTS, MORE_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS, View
-from tui.places import Place
+from tui.actions.views import LIST_IDS, LISTS, MORE_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS, ViewSpec
+from tui.locations import Location
 
 
-def _view(view: View) -> ActionSpec:
+def _view(view: ViewSpec) -> ActionSpec:
     def run(context: ActionContext) -> None:
-        context.ui.go(Place(view.id, filter=" ".join(context.arguments)))
+        context.ui.go(Location(view.id, filter=" ".join(context.arguments)))
 
     return ActionSpec(
         id=f"view.{view.id}",
         title=view.title,
-        help=f"{view.title}: {view.what}.",
+        help=f"{view.title}: {view.description}.",
         keys=(view.key,) if view.key else (),
         group="Views",
         verb=view.id,
@@ -26,24 +26,24 @@ def _view(view: View) -> ActionSpec:
 
 
 def _more(context: ActionContext) -> None:
-    here = context.place.view
-    at = MORE_IDS.index(here) + 1 if here in MORE_IDS else 0
-    context.ui.go(Place(MORE_IDS[at % len(MORE_IDS)]))
+    current = context.location.view
+    at = MORE_IDS.index(current) + 1 if current in MORE_IDS else 0
+    context.ui.go(Location(MORE_IDS[at % len(MORE_IDS)]))
 
 
 def _can_go_back(context: ActionContext) -> Applies:
-    place = context.place
-    if context.ui.on_detail or place.scope or place.filter or place.faults or place.view in PAGE_IDS:
+    location = context.location
+    if context.ui.on_detail or location.scope or location.filter or location.faults or location.view in PAGE_IDS:
         return True
     return "this is the top"
 
 
 def _help(context: ActionContext) -> None:
-    here = context.place
-    if here.view == "help":
+    current = context.location
+    if current.view == "help":
         context.ui.back()
         return
-    context.ui.go(Place("help", scope=here.scope, cursor=here.cursor or context.target, argument=here.view))
+    context.ui.go(Location("help", scope=current.scope, cursor=current.cursor or context.target, argument=current.view))
 
 
 EVERYWHERE: tuple[ActionSpec, ...] = (
@@ -201,7 +201,7 @@ PANES: tuple[ActionSpec, ...] = (
 
 
 #: Lists with rows that something can be done to.
-_MARKED = TABLE_IDS - {"capture"}
+_MARKABLE = TABLE_IDS - {"capture"}
 MOVES: tuple[ActionSpec, ...] = (
     _call("move.down", "down", "Moves one row down.", ("j", "down"), "cursor-down"),
     _call("move.up", "up", "Moves one row up.", ("k", "up"), "cursor-up"),
@@ -211,14 +211,14 @@ MOVES: tuple[ActionSpec, ...] = (
     _call("move.page-up", "page up", "Moves one screen up.", ("pageup",), "page-up"),
     _call("move.left", "columns left", "Scrolls to the columns on the left.", ("left",), "scroll-left"),
     _call("move.right", "columns right", "Scrolls to the columns on the right.", ("right",), "scroll-right"),
-    _call("mark.row", "mark", "Marks or unmarks the row, and goes down.", ("space",), "mark", views=_MARKED),
+    _call("mark.row", "mark", "Marks or unmarks the row, and goes down.", ("space",), "mark", views=_MARKABLE),
     _call(
         "mark.range",
         "mark to here",
         "Marks all rows from the last mark to the cursor.",
         ("ctrl+space",),
         "mark-range",
-        views=_MARKED,
+        views=_MARKABLE,
     ),
-    _call("mark.clear", "clear marks", "Unmarks all rows.", ("ctrl+backslash",), "clear-marks", views=_MARKED),
+    _call("mark.clear", "clear marks", "Unmarks all rows.", ("ctrl+backslash",), "clear-marks", views=_MARKABLE),
 )

@@ -6,8 +6,8 @@ from backends import quoting
 from backends.model import Container, Key, Kind, Network
 from backends.state.relations import relations
 from tui.actions.forms import opens_form
+from tui.actions.handlers import OpensForm, Prompts, needs_manager
 from tui.actions.objects import get
-from tui.actions.runs import OpensForm, Prompts, manager
 from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
 _NETWORK = frozenset({Kind.NETWORK})
@@ -15,16 +15,16 @@ _CONTAINER = frozenset({Kind.CONTAINER})
 
 
 def _network(context: ActionContext) -> Network | None:
-    found = get(context.snapshot, context.target) if context.target else None
-    return found if isinstance(found, Network) else None
+    network = get(context.snapshot, context.target) if context.target else None
+    return network if isinstance(network, Network) else None
 
 
 def _container(context: ActionContext) -> Container | None:
-    found = get(context.snapshot, context.target) if context.target else None
-    return found if isinstance(found, Container) else None
+    container = get(context.snapshot, context.target) if context.target else None
+    return container if isinstance(container, Container) else None
 
 
-def _connects(context: ActionContext) -> Applies:
+def _can_connect(context: ActionContext) -> Applies:
     """Tells whether a container can be connected to another network."""
     container = _container(context)
     if container is None:
@@ -35,7 +35,7 @@ def _connects(context: ActionContext) -> Applies:
     return True
 
 
-def _takes(context: ActionContext) -> Applies:
+def _accepts_containers(context: ActionContext) -> Applies:
     """Tells whether containers can be connected to a network."""
     network = _network(context)
     if network is None:
@@ -51,40 +51,42 @@ def _takes(context: ActionContext) -> Applies:
     return True
 
 
-def _is_mesh(context: ActionContext) -> Applies:
+def _is_ingress(context: ActionContext) -> Applies:
     network = _network(context)
     if network is None:
         return "the network is gone"
-    return manager(context) if network.ingress else "a network cannot be changed; only ingress is replaced in place"
+    return (
+        needs_manager(context) if network.ingress else "a network cannot be changed; only ingress is replaced in place"
+    )
 
 
 def _removable(context: ActionContext) -> Applies:
     network = _network(context)
     if network is None:
         return "the network is gone"
-    of_container = _scoped(context)
+    of_container = _scope_container(context)
     if of_container is None and network.name in ("bridge", "host", "none") and not network.is_swarm:
         return f"{network.name} is predefined and cannot be removed"
     return True
 
 
-def _scoped(context: ActionContext) -> Key | None:
+def _scope_container(context: ActionContext) -> Key | None:
     """The container whose networks are listed."""
-    scope = context.place.scope[-1] if context.place.scope else None
-    return scope if scope is not None and scope.kind is Kind.CONTAINER and context.place.view == "networks" else None
+    scope = context.location.scope[-1] if context.location.scope else None
+    return scope if scope is not None and scope.kind is Kind.CONTAINER and context.location.view == "networks" else None
 
 
 def _remove(context: ActionContext) -> None:
     """Removes them; where the networks of a container are listed, disconnects it from those."""
     from tui.actions.changing import name_in_line, removal_lines
 
-    container = _scoped(context)
+    container = _scope_container(context)
     if container is not None and len(context.targets) == 1:
         context.ui.prompt("disconnect", context.targets[0], container)
     elif container is not None:
-        off = [name_in_line(context.snapshot, key) for key in context.targets]
-        words = ["docker", "network", "disconnect"]
-        lines = [quoting.join([*words, network, name_in_line(context.snapshot, container)]) for network in off]
+        networks = [name_in_line(context.snapshot, key) for key in context.targets]
+        args = ["docker", "network", "disconnect"]
+        lines = [quoting.join([*args, network, name_in_line(context.snapshot, container)]) for network in networks]
         context.ui.change(*lines, targets=(*context.targets, container))
     elif len(context.targets) > 1:
         context.ui.change(*removal_lines(context.targets, context.snapshot), targets=context.targets)
@@ -94,14 +96,14 @@ def _remove(context: ActionContext) -> None:
 
 def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
     """(the network whose endpoints are listed, the container or name of the one under the cursor)."""
-    network = next((key for key in reversed(context.place.scope) if key.kind is Kind.NETWORK), None)
+    network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
     key = context.target
     if network is None or key is None:
         return network, ""
     if key.kind is Kind.TASK:
         task = context.snapshot.tasks.get(key.id)
-        found = relations(context.snapshot).container_of(task) if task is not None else None
-        return network, found.id if found is not None else task.container_id if task is not None else ""
+        container = relations(context.snapshot).container_of(task) if task is not None else None
+        return network, container.id if container is not None else task.container_id if task is not None else ""
     return network, key.id
 
 
@@ -112,10 +114,12 @@ def _detachable(context: ActionContext) -> Applies:
     if not ident:
         return "its container is not known yet"
     if ident.startswith("endpoint/"):
-        held = context.snapshot.networks.get(network.id)
+        listed = context.snapshot.networks.get(network.id)
         name = ident.rpartition("/")[2]
-        end = next((e for e in held.endpoints if name in (e.endpoint_id, e.name)), None) if held is not None else None
-        if end is None or end.name.startswith("lb-"):
+        endpoint = (
+            next((e for e in listed.endpoints if name in (e.endpoint_id, e.name)), None) if listed is not None else None
+        )
+        if endpoint is None or endpoint.name.startswith("lb-"):
             return "a load balancer goes with the last task on its node"
     return True
 
@@ -125,7 +129,7 @@ def _detach(context: ActionContext) -> None:
     if network is not None and ident:
         context.ui.prompt("disconnect", network, Key(Kind.CONTAINER, ident))
     else:
-        context.ui.say("There is nothing to disconnect here.", bad=True)
+        context.ui.show_message("There is nothing to disconnect here.", bad=True)
 
 
 def _connect_here(context: ActionContext) -> None:
@@ -133,7 +137,7 @@ def _connect_here(context: ActionContext) -> None:
     if network is not None:
         context.ui.prompt("connect", network)
     else:
-        context.ui.say("This list is of no network.", bad=True)
+        context.ui.show_message("This list is of no network.", bad=True)
 
 
 def _prune(context: ActionContext) -> None:
@@ -160,8 +164,8 @@ NETWORKS: tuple[ActionSpec, ...] = (
         aliases=("ipvlan",),
         footer=9,
         changes=True,
-        later=True,
-        when=manager,
+        low_priority=True,
+        when=needs_manager,
         run=OpensForm("network-shared"),
     ),
     ActionSpec(
@@ -172,8 +176,8 @@ NETWORKS: tuple[ActionSpec, ...] = (
         kinds=_NETWORK,
         views=frozenset({"networks"}),
         changes=True,
-        later=True,
-        when=_is_mesh,
+        low_priority=True,
+        when=_is_ingress,
         run=OpensForm("network-mesh"),
     ),
     ActionSpec(
@@ -183,7 +187,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
         group="Program",
         verb="ingress",
         changes=True,
-        when=manager,
+        when=needs_manager,
         run=OpensForm("network-mesh"),
     ),
     ActionSpec(
@@ -195,7 +199,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
         views=frozenset({"networks"}),
         footer=3,
         changes=True,
-        when=_takes,
+        when=_accepts_containers,
         run=Prompts("connect"),
     ),
     ActionSpec(
@@ -209,7 +213,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
         arguments="NAME",
         footer=4,
         changes=True,
-        when=_connects,
+        when=_can_connect,
         run=Prompts("connect"),
     ),
     ActionSpec(

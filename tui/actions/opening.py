@@ -7,19 +7,19 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task, Value
-from backends.state.judged import listed_tasks
+from backends.state.evaluation import listed_tasks
 from backends.state.relations import relations
-from backends.state.service_health import restarts_at_once, wanted_tasks
+from backends.state.service_health import restarts_immediately, wanted_tasks
 from tui.actions.objects import get, name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
-from tui.places import Place
+from tui.locations import Location
 
 
-def scope_with(place: Place, key: Key) -> tuple[Key, ...]:
+def scope_with(location: Location, key: Key) -> tuple[Key, ...]:
     """The path drilled through with one more step; a step that is already its end is not taken twice, and from
     a list that is no drill-down (events, ports, overview, topology) a new path begins."""
-    base = place.scope if place.view in _DRILLS else ()
+    base = location.scope if location.view in _DRILLS else ()
     return base if base and base[-1] == key else (*base, key)
 
 
@@ -33,11 +33,11 @@ class GoTo(Struct, frozen=True):
 
     def __call__(self, context: ActionContext) -> None:
         if context.target is not None:
-            scope = scope_with(context.place, context.target)
-            context.ui.go(Place(self.view, scope))
+            scope = scope_with(context.location, context.target)
+            context.ui.go(Location(self.view, scope))
 
 
-def _is_here(task: Task, snapshot: Snapshot, reaching: bool) -> bool:
+def _container_available(task: Task, snapshot: Snapshot, can_connect: bool) -> bool:
     """Tells whether the container of a task is known, or will be once its page has it listed; of another node
     once that is connected."""
     if task.container_id in snapshot.containers:
@@ -47,19 +47,19 @@ def _is_here(task: Task, snapshot: Snapshot, reaching: bool) -> bool:
     if task.node_id == snapshot.node_id:
         return Kind.CONTAINER not in snapshot.listed
     link = snapshot.links.get(task.node_id)
-    may_come = link is None or link.state in (LinkState.CONNECTING, LinkState.LIVE)
-    return reaching and may_come and (Kind.CONTAINER, task.node_id) not in snapshot.listed_on
+    connectable = link is None or link.state in (LinkState.CONNECTING, LinkState.LIVE)
+    return can_connect and connectable and (Kind.CONTAINER, task.node_id) not in snapshot.listed_on
 
 
 def _task_container(context: ActionContext) -> None:
     key = context.target
     if key is None:
         return
-    scope = scope_with(context.place, key)
+    scope = scope_with(context.location, key)
     task = context.snapshot.tasks.get(key.id)
-    if task is not None and _is_here(task, context.snapshot, context.ui.cluster.nodes is not None):
+    if task is not None and _container_available(task, context.snapshot, context.ui.cluster.nodes is not None):
         scope = (*scope, Key(Kind.CONTAINER, task.container_id))
-    context.ui.go(Place("describe", scope))
+    context.ui.go(Location("describe", scope))
 
 
 def _open(kind: Kind, view: str, title: str, help: str) -> ActionSpec:
@@ -74,7 +74,7 @@ def _open(kind: Kind, view: str, title: str, help: str) -> ActionSpec:
         verb="open",
         arguments="NAME",
         footer=1,
-        later=kind is Kind.PROJECT,
+        low_priority=kind is Kind.PROJECT,
         run=GoTo(view),
     )
 
@@ -108,35 +108,35 @@ OPEN: tuple[ActionSpec, ...] = (
 def owner_of(snapshot: Snapshot, key: Key) -> Key | str:
     """Finds the owner of an object: of a task its node, of a container its task, of a service, network, config or
     secret its stack, of a volume or image its node. A sentence where it has none, or an unknown one."""
-    found = get(snapshot, key)
+    obj = get(snapshot, key)
     name = name_of(snapshot, key)
-    match found:
+    match obj:
         case None:
             return f"{name} is gone"
         case Task():
-            if not found.node_id:
+            if not obj.node_id:
                 return f"{name} has no node yet"
-            return Key(Kind.NODE, found.node_id)
+            return Key(Kind.NODE, obj.node_id)
         case Container():
-            if found.task_id in snapshot.tasks:
-                return Key(Kind.TASK, found.task_id)
-            if found.service_id in snapshot.services:
-                return Key(Kind.SERVICE, found.service_id)
-            if found.task_id:
+            if obj.task_id in snapshot.tasks:
+                return Key(Kind.TASK, obj.task_id)
+            if obj.service_id in snapshot.services:
+                return Key(Kind.SERVICE, obj.service_id)
+            if obj.task_id:
                 return f"the task of {name} is not known here; a manager knows it"
             return f"{name} was not started by a service"
         case _ if key.kind in (Kind.VOLUME, Kind.IMAGE):
-            node_id = getattr(found, "node_id", "")
+            node_id = getattr(obj, "node_id", "")
             return (
                 Key(Kind.NODE, node_id)
                 if node_id in snapshot.nodes
                 else f"{name} is on this engine, not on a swarm node"
             )
-    return _stack_of(snapshot, found, name)
+    return _stack_of(snapshot, obj, name)
 
 
-def _stack_of(snapshot: Snapshot, found: Value, name: str) -> Key | str:
-    stack = getattr(found, "stack", "")
+def _stack_of(snapshot: Snapshot, obj: Value, name: str) -> Key | str:
+    stack = getattr(obj, "stack", "")
     return Key(Kind.STACK, stack) if stack in snapshot.stacks else f"{name} belongs to no stack"
 
 
@@ -148,16 +148,16 @@ def _has_owner(context: ActionContext) -> Applies:
 def _to_owner(context: ActionContext) -> None:
     owner = owner_of(context.snapshot, context.target) if context.target else ""
     if isinstance(owner, str):
-        context.ui.say(owner, bad=True)
+        context.ui.show_message(owner, bad=True)
     else:
-        show(context, owner)
+        show_in_list(context, owner)
 
 
-def show(context: ActionContext, key: Key) -> None:
+def show_in_list(context: ActionContext, key: Key) -> None:
     """Goes to an object in its list."""
     task = context.snapshot.tasks.get(key.id)
     scope = (Key(Kind.SERVICE, task.service_id),) if task is not None else ()
-    context.ui.go(Place(f"{key.kind.value}s", scope, cursor=key))
+    context.ui.go(Location(f"{key.kind.value}s", scope, cursor=key))
 
 
 def _owner(title: str, help: str, *kinds: Kind) -> ActionSpec:
@@ -211,19 +211,19 @@ USED: tuple[ActionSpec, ...] = (
 )
 
 
-def _is_short(context: ActionContext) -> Applies:
+def _lacks_replicas(context: ActionContext) -> Applies:
     service = context.snapshot.services.get(context.target.id) if context.target else None
     if service is None:
         return "the service is gone"
     tasks = relations(context.snapshot).tasks_of(service.id)
-    failed = any(task.failed or (task.state == "complete" and restarts_at_once(service)) for task in tasks)
-    wanted = wanted_tasks(service, context.snapshot.nodes, listed_tasks(service, context.snapshot))
-    if service.has_counts and service.running >= wanted and not failed:
-        return f"{service.name} has all replicas, {service.running} of {wanted}; a trace tells what it cannot reach"
+    failed = any(task.failed or (task.state == "complete" and restarts_immediately(service)) for task in tasks)
+    desired = wanted_tasks(service, context.snapshot.nodes, listed_tasks(service, context.snapshot))
+    if service.has_counts and service.running >= desired and not failed:
+        return f"{service.name} has all replicas, {service.running} of {desired}; a trace tells what it cannot reach"
     return True
 
 
-def _ended_badly(context: ActionContext) -> Applies:
+def _task_has_problem(context: ActionContext) -> Applies:
     task = context.snapshot.tasks.get(context.target.id) if context.target else None
     if task is None:
         return "the task is gone"
@@ -248,7 +248,7 @@ def _why(id: str, kind: Kind, help: str, when: Callable[[ActionContext], Applies
     )
 
 
-def _node_is_wrong(context: ActionContext) -> Applies:
+def _node_has_problem(context: ActionContext) -> Applies:
     key = context.target
     node = context.snapshot.nodes.get(key.id) if key else None
     if node is None:
@@ -264,10 +264,10 @@ WHY: tuple[ActionSpec, ...] = (
         "why.service",
         Kind.SERVICE,
         "Says why the service is short of replicas, node by node, with the errors in full.",
-        _is_short,
+        _lacks_replicas,
     ),
-    _why("why.task", Kind.TASK, "Says why the task failed or is pending, node by node.", _ended_badly),
-    _why("why.node", Kind.NODE, "Says what is wrong with the node, and what that affects.", _node_is_wrong),
+    _why("why.task", Kind.TASK, "Says why the task failed or is pending, node by node.", _task_has_problem),
+    _why("why.node", Kind.NODE, "Says what is wrong with the node, and what that affects.", _node_has_problem),
 )
 
 TREE = ActionSpec(
@@ -275,7 +275,7 @@ TREE = ActionSpec(
     title="tree",
     help="Shows what belongs to it as a tree: tasks, networks, configs, secrets and volumes.",
     keys=("b",),
-    later=True,
+    low_priority=True,
     kinds=frozenset({Kind.STACK, Kind.SERVICE, Kind.NODE}),
     views=LIST_IDS | {"describe"},
     run=GoTo("tree"),

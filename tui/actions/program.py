@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from tui.actions.runs import Calls, Opens
+from tui.actions.handlers import Calls, Opens
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.places import Place
+from tui.locations import Location
 
 
 def _page(view: str, title: str, help: str, *aliases: str) -> ActionSpec:
@@ -17,7 +17,7 @@ def _context(context: ActionContext) -> None:
     if context.arguments:
         context.ui.call("context", context.arguments[0])
     else:
-        context.ui.go(Place("contexts"))
+        context.ui.go(Location("contexts"))
 
 
 def size(count: int) -> str:
@@ -32,9 +32,9 @@ def size(count: int) -> str:
 
 def _debug(context: ActionContext) -> None:
     budget = context.ui.cluster.budget
-    often = sorted(budget.by_path.items(), key=lambda item: -item[1])[:3]
-    most = "; most to " + ", ".join(f"{path} {count:,}" for path, count in often) if often else ""
-    context.ui.say(f"{budget.requests:,} requests and {size(budget.bytes)} from the engine{most}", bad=True)
+    busiest = sorted(budget.by_path.items(), key=lambda item: -item[1])[:3]
+    top = "; most to " + ", ".join(f"{path} {count:,}" for path, count in busiest) if busiest else ""
+    context.ui.show_message(f"{budget.requests:,} requests and {size(budget.bytes)} from the engine{top}", bad=True)
 
 
 PROGRAM: tuple[ActionSpec, ...] = (

@@ -5,28 +5,30 @@ from __future__ import annotations
 from backends.model import RUNNING, Key, Kind
 from backends.state.projects import projects
 from tui.actions.changing import lines_of, removal_lines
-from tui.actions.runs import MakesChange
-from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, MakesLines
+from tui.actions.handlers import MakesChange
+from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
 
 
 def _exists(context: ActionContext) -> Applies:
     return (context.target is not None and context.target.id in projects(context.snapshot)) or "it is gone"
 
 
-def _does(verb: str) -> MakesLines:
+def _line_builder(verb: str) -> LineBuilder:
     """Makes the line of a docker command for all containers. They start behind what they depend on, and stop before it.
     ``stop`` starts projects of which nothing runs."""
 
     def lines(context: ActionContext) -> ChangeLines:
-        known = projects(context.snapshot)
-        found = [one for key in context.targets if key.id in known for one in known[key.id].containers]
-        running = [one for one in found if one.state in RUNNING]
-        word = "start" if verb == "stop" and not running else verb
-        keys: list[Key] = [one.key for one in (running if word == "stop" else found)]
-        if word != "start":
+        by_name = projects(context.snapshot)
+        containers = [one for key in context.targets if key.id in by_name for one in by_name[key.id].containers]
+        running = [one for one in containers if one.state in RUNNING]
+        command = "start" if verb == "stop" and not running else verb
+        keys: list[Key] = [one.key for one in (running if command == "stop" else containers)]
+        if command != "start":
             keys.reverse()
-        made = removal_lines(keys, context.snapshot) if word == "remove" else lines_of(context.snapshot, keys, word)
-        return ChangeLines(made, (*keys, *context.targets))
+        commands = (
+            removal_lines(keys, context.snapshot) if command == "remove" else lines_of(context.snapshot, keys, command)
+        )
+        return ChangeLines(commands, (*keys, *context.targets))
 
     return lines
 
@@ -42,9 +44,9 @@ def _spec(name: str, title: str, help: str, key: str, footer: int) -> ActionSpec
         views=frozenset({"stacks"}),
         footer=footer,
         changes=True,
-        later=True,
+        low_priority=True,
         when=_exists,
-        run=MakesChange(_does(name)),
+        run=MakesChange(_line_builder(name)),
     )
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from backends.errors import HostKeyRefused
 from backends.model import Kind, LinkState
+from tui.actions.handlers import Calls
 from tui.actions.opening import GoTo
-from tui.actions.runs import Calls
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
 
@@ -14,32 +14,32 @@ PER_NODE = frozenset({"containers", "volumes", "images", "networks", "endpoints"
 _NODE = frozenset({Kind.NODE})
 
 
-def troubled(context: ActionContext) -> tuple[str, ...]:
+def unreachable_nodes(context: ActionContext) -> tuple[str, ...]:
     """Ids of nodes that could not be asked, by name."""
     snapshot = context.snapshot
-    away = (LinkState.STALE, LinkState.DENIED, LinkState.UNREACHABLE)
-    found = [node_id for node_id, link in snapshot.links.items() if link.state in away]
-    return tuple(sorted(found, key=lambda node_id: snapshot.node_name(node_id)))
+    failed_states = (LinkState.STALE, LinkState.DENIED, LinkState.UNREACHABLE)
+    node_ids = [node_id for node_id, link in snapshot.links.items() if link.state in failed_states]
+    return tuple(sorted(node_ids, key=lambda node_id: snapshot.node_name(node_id)))
 
 
-def _tried(context: ActionContext) -> tuple[str, ...]:
+def _retry_targets(context: ActionContext) -> tuple[str, ...]:
     marked = tuple(key.id for key in context.targets if key.kind is Kind.NODE)
-    return marked or troubled(context)
+    return marked or unreachable_nodes(context)
 
 
-def _can_try(context: ActionContext) -> Applies:
+def _can_retry(context: ActionContext) -> Applies:
     if context.ui.cluster.nodes is None:
         return "other nodes cannot be reached from here"
     marked = tuple(key.id for key in context.targets if key.kind is Kind.NODE)
     if marked == (context.snapshot.node_id,):
         return "this node is not reached over SSH"
-    if not marked and not troubled(context):
+    if not marked and not unreachable_nodes(context):
         return "every node that was asked answers"
     return True
 
 
-def _try(context: ActionContext) -> None:
-    nodes = tuple(node_id for node_id in _tried(context) if node_id != context.snapshot.node_id)
+def _retry(context: ActionContext) -> None:
+    nodes = tuple(node_id for node_id in _retry_targets(context) if node_id != context.snapshot.node_id)
     context.ui.call("node-try", *nodes)
 
 
@@ -48,7 +48,7 @@ def refused_keys(context: ActionContext) -> tuple[str, ...]:
     nodes = context.ui.cluster.nodes
     if nodes is None:
         return ()
-    reached = ((node_id, nodes.reach(node_id)) for node_id in troubled(context))
+    reached = ((node_id, nodes.reach(node_id)) for node_id in unreachable_nodes(context))
     return tuple(i for i, reach in reached if reach is not None and isinstance(reach.problem, HostKeyRefused))
 
 
@@ -67,7 +67,7 @@ def _keys(context: ActionContext) -> None:
     context.ui.call("node-keys", node)
 
 
-def _can_map(context: ActionContext) -> Applies:
+def _can_edit_ssh(context: ActionContext) -> Applies:
     key = context.target
     if context.ui.cluster.nodes is None:
         return "other nodes cannot be reached from here"
@@ -88,8 +88,8 @@ REACH: tuple[ActionSpec, ...] = (
         verb="try",
         arguments="NAME",
         footer=5,
-        when=_can_try,
-        run=_try,
+        when=_can_retry,
+        run=_retry,
     ),
     ActionSpec(
         id="nodes.try",
@@ -97,8 +97,8 @@ REACH: tuple[ActionSpec, ...] = (
         help="Connects again to all nodes that could not be reached.",
         keys=("t",),
         views=PER_NODE,
-        when=_can_try,
-        run=_try,
+        when=_can_retry,
+        run=_retry,
     ),
     ActionSpec(
         id="node.keys",
@@ -130,7 +130,7 @@ REACH: tuple[ActionSpec, ...] = (
         verb="reach",
         arguments="NAME",
         footer=4,
-        when=_can_map,
+        when=_can_edit_ssh,
         run=GoTo("reach"),
     ),
     ActionSpec(

@@ -7,14 +7,15 @@ from tui.actions.arrange import ARRANGE, Tables, sort_actions
 from tui.actions.capturing import CAPTURING
 from tui.actions.changing import CHANGING
 from tui.actions.containers import CONTAINERS
-from tui.actions.doctor import EXAMINING
+from tui.actions.doctor import DOCTOR_ACTIONS
 from tui.actions.files import FILES
 from tui.actions.forms import FORMS
 from tui.actions.forwarding import FORWARDING
+from tui.actions.handlers import Calls
+from tui.actions.inspection import INSPECTION, PAGE_KEYS
 from tui.actions.journal import JOURNAL
 from tui.actions.keys.form_keys import FORM_KEYS
-from tui.actions.keys.page_keys import PAGE_OWN_KEYS
-from tui.actions.look import LOOK, PAGE_KEYS
+from tui.actions.keys.page_keys import PAGE_MODE_KEYS
 from tui.actions.names import NAMES
 from tui.actions.navigate import EVERYWHERE, MOVES, PANES, VIEW_ACTIONS
 from tui.actions.networks import NETWORKS
@@ -23,7 +24,6 @@ from tui.actions.program import PROGRAM
 from tui.actions.projects import PROJECTS
 from tui.actions.reach import REACH
 from tui.actions.rollouts import ROLLOUTS
-from tui.actions.runs import Calls
 from tui.actions.shell import SHELL
 from tui.actions.spec import ActionSpec
 from tui.actions.stacks import STACKS
@@ -40,7 +40,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *FILES,
     *TRAFFIC,
     *TRACE,
-    *EXAMINING,
+    *DOCTOR_ACTIONS,
     *CAPTURING,
     *NAMES,
     *REACH,
@@ -55,7 +55,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *PROJECTS,
     *FORMS,
     *ROLLOUTS,
-    *LOOK,
+    *INSPECTION,
     *PAGE_KEYS,
     *EVERYWHERE,
     *ARRANGE,
@@ -64,7 +64,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *MOVES,
     *PROGRAM,
     *FORM_KEYS,
-    *PAGE_OWN_KEYS,
+    *PAGE_MODE_KEYS,
 )
 #: Names of the acts that actions call; a page, a box or the screen does each.
 CALLED = frozenset(action.run.name for action in ACTIONS if isinstance(action.run, Calls))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from backends.model import Key, Kind
 from tui.actions.changing import rollback
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.places import Place
+from tui.locations import Location
 
 _SERVICE = frozenset({Kind.SERVICE})
 
@@ -15,21 +15,21 @@ _SERVICE = frozenset({Kind.SERVICE})
 def _keys(context: ActionContext) -> tuple[Key, ...]:
     """The services that are meant: the rows', else that of the page."""
     rows = tuple(key for key in context.targets if key.kind is Kind.SERVICE)
-    return rows or tuple(key for key in context.place.scope if key.kind is Kind.SERVICE)[-1:]
+    return rows or tuple(key for key in context.location.scope if key.kind is Kind.SERVICE)[-1:]
 
 
 def _open(context: ActionContext) -> None:
     keys = _keys(context)
     if keys:
-        context.ui.go(Place("rollout", keys[:1]))
+        context.ui.go(Location("rollout", keys[:1]))
     else:
-        context.ui.go(Place("rollouts"))
+        context.ui.go(Location("rollouts"))
 
 
-def _has_before(context: ActionContext) -> Applies:
+def _has_previous_spec(context: ActionContext) -> Applies:
     services = [context.snapshot.services.get(key.id) for key in _keys(context)]
     if not services or None in services:
-        return "the service is gone" if services else context.nothing
+        return "the service is gone" if services else context.no_target_reason
     if context.snapshot.manager_problem:
         return context.snapshot.manager_problem.rstrip(".")
     for service in services:
@@ -41,8 +41,8 @@ def _has_before(context: ActionContext) -> Applies:
 
 
 def _roll_back(context: ActionContext) -> None:
-    found = rollback(replace(context, targets=_keys(context)))
-    context.ui.change(*found.lines, targets=found.targets)
+    change = rollback(replace(context, targets=_keys(context)))
+    context.ui.change(*change.lines, targets=change.targets)
 
 
 ROLLOUTS: tuple[ActionSpec, ...] = (
@@ -87,7 +87,7 @@ ROLLOUTS: tuple[ActionSpec, ...] = (
         group="Page",
         footer=2,
         changes=True,
-        when=_has_before,
+        when=_has_previous_spec,
         run=_roll_back,
     ),
 )

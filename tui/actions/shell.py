@@ -7,17 +7,17 @@ from msgspec import Struct
 from backends import own_container
 from backends.api import ExecRequest
 from backends.model import Container, Key, Kind, LinkState, Snapshot
-from tui.actions.entering import HELD, entrances, unread, why_not_reached
+from tui.actions.exec_targets import EXEC_KINDS, exec_targets, tasks_unlisted, unreachable_reason
 from tui.actions.objects import find
 from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
 from tui.actions.views import LIST_IDS
-from tui.places import Place
+from tui.locations import Location
 
 #: A name means the first of these.
-ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
+LOOKUP_ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
 
 
-def reaches(ui: Ui) -> bool:
+def connects_on_demand(ui: Ui) -> bool:
     """Tells whether other nodes are connected to on demand."""
     return ui.cluster.nodes is not None
 
@@ -25,22 +25,22 @@ def reaches(ui: Ui) -> bool:
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
     """The container that a command runs in, of those that are listed and whose node is connected: of a service the
     best. A sentence part where there is none, which says where it runs instead, or what ``needs`` a running one."""
-    found = entrances(snapshot, key, reaching=False, needs=needs)
-    if isinstance(found, str):
-        return found
-    listed = (snapshot.containers.get(one.key.id) for one in found)
-    return next((c for c in listed if c is not None), f"the container of {found[0].name} is not listed yet")
+    targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
+    if isinstance(targets, str):
+        return targets
+    listed = (snapshot.containers.get(target.key.id) for target in targets)
+    return next((c for c in listed if c is not None), f"the container of {targets[0].name} is not listed yet")
 
 
-def node_shell(snapshot: Snapshot, key: Key, *, reaching: bool, own: str) -> str:
+def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
     """Why there is no login shell on a machine; empty where there is one. ``own`` is that answer for the machine of the
     engine we are started on."""
     node = snapshot.nodes.get(key.id)
     if node is None:
         return "the node is gone"
     if key.id == snapshot.node_id:
-        return own
-    if not reaching:
+        return local_error
+    if not can_connect:
         return f"{node.name} is not reached from here"
     link = snapshot.links.get(key.id)
     if link is not None and link.state is LinkState.STALE:
@@ -48,7 +48,7 @@ def node_shell(snapshot: Snapshot, key: Key, *, reaching: bool, own: str) -> str
     return ""
 
 
-def _own_shell(context: ActionContext) -> str:
+def _local_shell_error(context: ActionContext) -> str:
     """Why there is no shell on the first engine's machine; empty where that is this one, or is reached over SSH."""
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
@@ -59,34 +59,42 @@ def _own_shell(context: ActionContext) -> str:
     return f"{snapshot.node_name(snapshot.node_id)} is reached by its engine's address only"
 
 
-def can_enter(context: ActionContext, needs: str = "a shell needs") -> Applies:
+def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
     """Tells whether the row has a container, or is a machine, that can be entered; ``needs`` as in ``entrances``."""
     key = context.target
     if key is None:
         return ""
     if key.kind is Kind.NODE:
-        return node_shell(context.snapshot, key, reaching=reaches(context.ui), own=_own_shell(context)) or True
-    found = entrances(context.snapshot, key, reaching=reaches(context.ui), needs=needs)
-    return found if isinstance(found, str) and not _may_come(context, key) else True
+        return (
+            node_shell_error(
+                context.snapshot,
+                key,
+                can_connect=connects_on_demand(context.ui),
+                local_error=_local_shell_error(context),
+            )
+            or True
+        )
+    targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui), needs=needs)
+    return targets if isinstance(targets, str) and not _replicas_pending(context, key) else True
 
 
-def _may_come(context: ActionContext, key: Key) -> bool:
-    return reaches(context.ui) and context.snapshot.is_manager and unread(context.snapshot, key)
+def _replicas_pending(context: ActionContext, key: Key) -> bool:
+    return connects_on_demand(context.ui) and context.snapshot.is_manager and tasks_unlisted(context.snapshot, key)
 
 
-def enter(context: ActionContext, key: Key, request: ExecRequest, *, choose: bool = False) -> None:
+def exec_in(context: ActionContext, key: Key, request: ExecRequest, *, choose: bool = False) -> None:
     """Runs a request in the container that ``key`` means, or says why there is none. With ``choose`` a person picks
     one where there are several."""
-    found = entrances(context.snapshot, key, reaching=reaches(context.ui))
-    if choose and _may_come(context, key):
+    targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
+    if choose and _replicas_pending(context, key):
         # The other replicas are known in a moment: the box shows them then.
-        context.ui.choose_replica(key, () if isinstance(found, str) else found, request)
-    elif isinstance(found, str):
-        context.ui.say(f"{found}.", bad=True)
-    elif choose and len(found) > 1:
-        context.ui.choose_replica(key, found, request)
+        context.ui.choose_replica(key, () if isinstance(targets, str) else targets, request)
+    elif isinstance(targets, str):
+        context.ui.show_message(f"{targets}.", bad=True)
+    elif choose and len(targets) > 1:
+        context.ui.choose_replica(key, targets, request)
     else:
-        context.ui.run_shell(found[0].key, request)
+        context.ui.run_shell(targets[0].key, request)
 
 
 def _shell(context: ActionContext) -> None:
@@ -96,15 +104,15 @@ def _shell(context: ActionContext) -> None:
     if key.kind is Kind.NODE:
         context.ui.run_shell(key, ExecRequest())
     else:
-        enter(context, key, ExecRequest(), choose=True)
+        exec_in(context, key, ExecRequest(), choose=True)
 
 
 def _can_reach(context: ActionContext) -> Applies:
     """Tells whether the network of the row can be entered: for a node, its engine suffices."""
     key = context.target
     if key is None or key.kind is not Kind.NODE:
-        return can_enter(context)
-    why = why_not_reached(context.snapshot, key.id, reaches(context.ui))
+        return can_exec(context)
+    why = unreachable_reason(context.snapshot, key.id, connects_on_demand(context.ui))
     return f"it is {why}" if why else True
 
 
@@ -113,7 +121,7 @@ def _tools(context: ActionContext) -> None:
     if key is not None and key.kind is Kind.NODE:
         context.ui.run_shell(key, request)
     elif key is not None:
-        enter(context, key, request, choose=True)
+        exec_in(context, key, request, choose=True)
 
 
 class ExecLine(Struct, frozen=True):
@@ -128,24 +136,24 @@ _VALUED = {"-u": "user", "--user": "user", "-w": "workdir", "--workdir": "workdi
 _SWITCHES = {"i": "stdin", "t": "tty"}
 
 
-def parse_exec(words: tuple[str, ...] | list[str]) -> ExecLine | str:
+def parse_exec(args: tuple[str, ...] | list[str]) -> ExecLine | str:
     """Reads ``NAME [-u USER] [-w DIR] [-e K=V] [--] [CMD …]`` and Docker's own ``[-it …] NAME CMD …`` alike.
     Returns a sentence where it cannot be."""
     user = workdir = name = ""
     env: list[str] = []
     privileged = False
-    rest = list(words)
+    rest = list(args)
     command: list[str] = []
     while rest:
-        word = rest.pop(0)
-        if word == "--":
+        arg = rest.pop(0)
+        if arg == "--":
             command = rest
             break
-        option, equals, value = word.partition("=")
-        field = _VALUED.get(option) if word.startswith("--") else _VALUED.get(word[:2])
+        option, equals, value = arg.partition("=")
+        field = _VALUED.get(option) if arg.startswith("--") else _VALUED.get(arg[:2])
         if field is not None:
-            if not word.startswith("--"):
-                value = word[2:].removeprefix("=")
+            if not arg.startswith("--"):
+                value = arg[2:].removeprefix("=")
                 equals = value
             if not equals:
                 if not rest:
@@ -159,18 +167,18 @@ def parse_exec(words: tuple[str, ...] | list[str]) -> ExecLine | str:
                 return f"-e takes NAME=VALUE, not {value}."
             else:
                 env.append(value)
-        elif word in ("--interactive", "--tty") or _only_switches(word):
+        elif arg in ("--interactive", "--tty") or _only_switches(arg):
             continue
-        elif word == "--privileged":
+        elif arg == "--privileged":
             privileged = True
-        elif word in ("-d", "--detach"):
+        elif arg in ("-d", "--detach"):
             return "Detached commands cannot be started from here; leave -d out."
-        elif word.startswith("-"):
-            return f"exec does not know {word}; it takes -u USER, -w DIR, -e NAME=VALUE and -- COMMAND."
+        elif arg.startswith("-"):
+            return f"exec does not know {arg}; it takes -u USER, -w DIR, -e NAME=VALUE and -- COMMAND."
         elif not name:
-            name = word
+            name = arg
         else:
-            command = [word, *rest]
+            command = [arg, *rest]
             break
     request = ExecRequest(command=tuple(command), user=user, workdir=workdir, env=tuple(env), privileged=privileged)
     return ExecLine(name, request)
@@ -183,15 +191,15 @@ def _only_switches(word: str) -> bool:
 def _exec(context: ActionContext) -> None:
     line = parse_exec(tuple(context.arguments))
     if isinstance(line, str):
-        context.ui.say(line, bad=True)
+        context.ui.show_message(line, bad=True)
         return
-    key = context.target if not line.name else find(context.snapshot, line.name, ORDER)
+    key = context.target if not line.name else find(context.snapshot, line.name, LOOKUP_ORDER)
     if key is None:
-        context.ui.say("exec needs a name: :exec NAME -- COMMAND.", bad=True)
+        context.ui.show_message("exec needs a name: :exec NAME -- COMMAND.", bad=True)
     elif isinstance(key, str):
-        context.ui.say(key, bad=True)
+        context.ui.show_message(key, bad=True)
     else:
-        enter(context, key, line.request)
+        exec_in(context, key, line.request)
 
 
 class AllLine(Struct, frozen=True):
@@ -201,9 +209,9 @@ class AllLine(Struct, frozen=True):
     command: str
 
 
-def parse_all(behind: str) -> AllLine | str:
+def parse_all(text: str) -> AllLine | str:
     """Reads what stands behind ``:all``. Returns a sentence where it cannot be."""
-    name, dashes, command = f" {behind} ".partition(" -- ")
+    name, dashes, command = f" {text} ".partition(" -- ")
     name, command = name.strip().strip("'\""), command.strip()
     if not name and not dashes:
         return "all needs a service and a command: :all SERVICE -- COMMAND, or :all nodes -- COMMAND."
@@ -213,19 +221,19 @@ def parse_all(behind: str) -> AllLine | str:
 
 
 def _all(context: ActionContext) -> None:
-    behind = context.arguments[0] if context.arguments else ""
-    found = parse_all(behind)
-    if isinstance(found, str):
-        context.ui.say(found, bad=True)
+    text = context.arguments[0] if context.arguments else ""
+    line = parse_all(text)
+    if isinstance(line, str):
+        context.ui.show_message(line, bad=True)
         return
-    if found.name == "nodes":
-        context.ui.go(Place("all", argument=found.command))
+    if line.name == "nodes":
+        context.ui.go(Location("all", argument=line.command))
         return
-    key = context.target if not found.name else find(context.snapshot, found.name, (Kind.SERVICE,))
+    key = context.target if not line.name else find(context.snapshot, line.name, (Kind.SERVICE,))
     if isinstance(key, Key):
-        context.ui.go(Place("all", (key,), argument=found.command))
+        context.ui.go(Location("all", (key,), argument=line.command))
     else:
-        context.ui.say(key or "all needs the name of a service.", bad=True)
+        context.ui.show_message(key or "all needs the name of a service.", bad=True)
 
 
 SHELL: tuple[ActionSpec, ...] = (
@@ -234,14 +242,14 @@ SHELL: tuple[ActionSpec, ...] = (
         title="shell",
         help="Opens a shell in the container, on any node; for a service, asks for the replica.",
         keys=("x",),
-        kinds=HELD,
+        kinds=EXEC_KINDS,
         views=LIST_IDS | {"describe", "yaml", "logs"},
         verb="shell",
         aliases=("sh",),
         arguments="[NAME]",
         footer=2,
         changes=True,
-        when=can_enter,
+        when=can_exec,
         run=_shell,
     ),
     ActionSpec(
@@ -255,7 +263,7 @@ SHELL: tuple[ActionSpec, ...] = (
         arguments="NAME",
         footer=3,
         changes=True,
-        when=can_enter,
+        when=can_exec,
         run=_shell,
     ),
     ActionSpec(
@@ -264,8 +272,8 @@ SHELL: tuple[ActionSpec, ...] = (
         help="Opens a shell in the network of a container or node, with the programs of the node or of tools_image: the"
         " container needs none.",
         keys=("X",),
-        later=True,
-        kinds=HELD | {Kind.NODE},
+        low_priority=True,
+        kinds=EXEC_KINDS | {Kind.NODE},
         views=(LIST_IDS | {"describe", "yaml", "logs", "reach"}) - {"disk"},
         verb="tools",
         arguments="[NAME]",

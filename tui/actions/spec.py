@@ -10,10 +10,10 @@ from msgspec import Struct
 
 from backends.api import Cluster, ExecRequest
 from backends.model import Key, Kind, Snapshot
-from tui.places import Place
+from tui.locations import Location
 
 if TYPE_CHECKING:
-    from tui.actions.entering import Entrance
+    from tui.actions.exec_targets import ExecTarget
     from tui.actions.line.command import LineContext
 
 
@@ -27,13 +27,13 @@ class Ui(Protocol):
     def readonly(self) -> bool | str: ...
 
     @property
-    def place(self) -> Place: ...
+    def location(self) -> Location: ...
 
     @property
     def on_detail(self) -> bool:
         """Whether the detail beside a list has the keys."""
 
-    def go(self, place: Place, *, replace: bool = False) -> None:
+    def go(self, location: Location, *, replace: bool = False) -> None:
         """Shows a place; ``replace`` leaves no step in the history."""
 
     def back(self) -> None:
@@ -42,7 +42,7 @@ class Ui(Protocol):
     def history(self, step: int) -> None:
         """Walks the places seen, -1 or +1."""
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_message(self, text: str, *, bad: bool = False) -> None:
         """An outcome at the right end of row 1 for 4 s; ``bad`` stays until a key."""
 
     def copy(self, text: str, what: str) -> None:
@@ -51,7 +51,7 @@ class Ui(Protocol):
     def run_shell(self, key: Key, request: ExecRequest) -> None:
         """Hands the terminal to a command in a container (or a task's, or on a node) and comes back after it."""
 
-    def choose_replica(self, key: Key, choice: Sequence[Entrance], request: ExecRequest) -> None:
+    def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         """Asks in which of several containers of ``key`` a request is to run, the best first."""
 
     def edit_command(self, text: str) -> None:
@@ -64,7 +64,7 @@ class Ui(Protocol):
         ``dry`` only shows the plan."""
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        """Opens the prompt or box of a change to ``keys`` by its name in :mod:`tui.screens.change.boxes`; an unknown
+        """Opens the prompt or box of a change to ``keys`` by its name in :mod:`tui.screens.change.dialogs`; an unknown
         one raises ``LookupError``."""
 
     def edit_filter(self) -> None:
@@ -81,14 +81,14 @@ class ActionContext:
 
     ui: Ui
     snapshot: Snapshot
-    place: Place
+    location: Location
     targets: tuple[Key, ...] = ()
     """The marked rows, else the one under the cursor: as they were at the key, or when the line was opened."""
     arguments: Sequence[str] = ()
     """Words behind the verb when it was typed at ``:``."""
-    nothing: str = "no row is under the cursor"
+    no_target_reason: str = "no row is under the cursor"
     """Why there is no target, where there is none."""
-    among: Sequence[Key] = ()
+    candidates: Sequence[Key] = ()
     """The marked rows, else all that the list shows: what is cleaned up is among them."""
 
     @property
@@ -106,7 +106,7 @@ class ChangeLines(Struct, frozen=True):
 
 
 #: Makes docker commands of the words behind a verb, else of the rows; raises ``ValueError`` with a sentence.
-MakesLines = Callable[[ActionContext], ChangeLines]
+LineBuilder = Callable[[ActionContext], ChangeLines]
 #: ``True``, or the sentence that says why not now (help shows it beside the dimmed action).
 Applies = bool | str
 
@@ -151,19 +151,19 @@ class ActionSpec:
     short: str = ""
     """Its title in the footer of a narrow screen, where that is another."""
     mode: str = ""
-    """Mode in which a page takes its key before all others, of ``tui.actions.keys.own.MODES``. Empty: like any
+    """Mode in which a page takes its key before all others, of ``tui.actions.keys.modes.MODES``. Empty: like any
     other."""
     shared: str = ""
     """Words of one footer entry for all actions of a mode that have them: ``w m show for 30 s``."""
-    later: bool = False
+    low_priority: bool = False
     """Whether it came after the first release: a user's own binding of its key wins."""
     changes: bool = False
     """Whether it changes the swarm or an engine: ``--readonly`` refuses it."""
     choices: Callable[[LineContext], Sequence[str]] | None = None
     """Words of which one stands behind its verb; ``None`` takes any."""
-    lines: MakesLines | None = None
+    lines: LineBuilder | None = None
     """Makes the docker commands of a change that its verb stands for at ``:``, such as ``scale web=3``."""
-    told: Callable[[ActionContext], str] | None = None
+    preview: Callable[[ActionContext], str] | None = None
     """Says what its line at ``:`` would do; raises ``ValueError`` with a sentence where that makes no sense. ``None``
     says its help."""
     when: Callable[[ActionContext], Applies] = always

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Kind
-from tui.actions.runs import Prompts, manager, there
+from tui.actions.handlers import Prompts, can_change_row, needs_manager
 from tui.actions.spec import ActionContext, ActionSpec
 
 _STACK = frozenset({Kind.STACK})
@@ -26,12 +26,12 @@ STACKS: tuple[ActionSpec, ...] = (
         title="new",
         help="Deploys a stack from a compose file; tab completes its path, the name stands last.",
         keys=("n",),
-        later=True,
+        low_priority=True,
         views=_STACKS,
         group="Object",
         footer=3,
         changes=True,
-        when=manager,
+        when=needs_manager,
         run=_new,
     ),
     ActionSpec(
@@ -39,12 +39,12 @@ STACKS: tuple[ActionSpec, ...] = (
         title="redeploy",
         help="Deploys the stack from the file of its last deploy; first shows what changes.",
         keys=("E",),
-        later=True,
+        low_priority=True,
         kinds=_STACK,
         views=_STACKS,
         footer=4,
         changes=True,
-        when=there,
+        when=can_change_row,
         run=Prompts("redeploy"),
     ),
     ActionSpec(

@@ -6,21 +6,21 @@ from collections.abc import Callable
 
 from backends import quoting
 from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
-from tui.actions.changing import removal_lines, said
-from tui.actions.containers import edits
+from tui.actions.changing import format_error, removal_lines
+from tui.actions.containers import prefill_command
+from tui.actions.handlers import MakesChange, Opens, Prompts, page_action
 from tui.actions.objects import get
 from tui.actions.opening import GoTo
-from tui.actions.runs import MakesChange, Opens, Prompts, page_action
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
-from tui.places import Place
+from tui.locations import Location
 
 _IMAGE = frozenset({Kind.IMAGE})
 
 
-def _on(snapshot: Snapshot, node_id: str, *words: str) -> str:
+def _command_on(snapshot: Snapshot, node_id: str, *args: str) -> str:
     """The docker command for the engine of a node: ``docker -H ssh://worker-1 pull nginx``."""
-    own = node_id in ("", snapshot.node_id)
-    return quoting.join(["docker", *(() if own else ("-H", f"ssh://{snapshot.node_name(node_id)}")), *words])
+    local = node_id in ("", snapshot.node_id)
+    return quoting.join(["docker", *(() if local else ("-H", f"ssh://{snapshot.node_name(node_id)}")), *args])
 
 
 def _opens(form: str) -> Callable[[ActionContext], None]:
@@ -29,7 +29,7 @@ def _opens(form: str) -> Callable[[ActionContext], None]:
     def run(context: ActionContext) -> None:
         node_id = getattr(get(context.snapshot, context.target) if context.target else None, "node_id", "")
         scope = (Key(Kind.NODE, node_id),) if node_id in context.snapshot.nodes else ()
-        context.ui.go(Place("form", scope, argument=form))
+        context.ui.go(Location("form", scope, argument=form))
 
     return run
 
@@ -50,15 +50,19 @@ def _fetch(context: ActionContext) -> ChangeLines:
     image, snapshot = context.arguments[0], context.snapshot
     live = [id for id, link in snapshot.links.items() if link.state is LinkState.LIVE and id in snapshot.nodes]
     reached = [snapshot.node_id, *sorted(live, key=lambda id: snapshot.nodes[id].name)]
-    need = {box.node_id for box in snapshot.containers.values() if name_and_tag(box.image)[0] == name_and_tag(image)[0]}
-    return ChangeLines(tuple(_on(snapshot, id, "pull", image) for id in reached if id in need or not need))
+    need = {
+        container.node_id
+        for container in snapshot.containers.values()
+        if name_and_tag(container.image)[0] == name_and_tag(image)[0]
+    }
+    return ChangeLines(tuple(_command_on(snapshot, id, "pull", image) for id in reached if id in need or not need))
 
 
 def _renew(context: ActionContext) -> ChangeLines:
     """Pulls the tags of the rows again, each on its node."""
-    found = [get(context.snapshot, key) for key in context.targets]
-    images = [image for image in found if isinstance(image, Image) and image.moving_tag]
-    lines = tuple(_on(context.snapshot, image.node_id, "pull", image.moving_tag) for image in images)
+    rows = [get(context.snapshot, key) for key in context.targets]
+    images = [image for image in rows if isinstance(image, Image) and image.moving_tag]
+    lines = tuple(_command_on(context.snapshot, image.node_id, "pull", image.moving_tag) for image in images)
     return ChangeLines(lines, context.targets)
 
 
@@ -68,7 +72,7 @@ def _has_tag(context: ActionContext) -> Applies:
 
 
 #: What ``X`` cleans up on a node in Disk.
-_CLEANED = (("container", "prune"), ("image", "prune", "--all"), ("builder", "prune", "--all"))
+_PRUNE_COMMANDS = (("container", "prune"), ("image", "prune", "--all"), ("builder", "prune", "--all"))
 
 
 def _clean(context: ActionContext) -> None:
@@ -76,20 +80,22 @@ def _clean(context: ActionContext) -> None:
     from backends.change.cli.flag_error import BadCommand
 
     snapshot = context.snapshot
-    if context.place.view == "disk":
-        lines = [_on(snapshot, key.id, *words) for key in context.targets for words in _CLEANED]
+    if context.location.view == "disk":
+        lines = [_command_on(snapshot, key.id, *words) for key in context.targets for words in _PRUNE_COMMANDS]
         context.ui.change(*lines, targets=())
         return
     nodes = {key.id.partition("/")[0] for key in context.targets}
     try:
-        keys = _unused(snapshot, [key for key in context.among if key.id.partition("/")[0] in nodes])
+        keys = _unused(snapshot, [key for key in context.candidates if key.id.partition("/")[0] in nodes])
     except BadCommand as refused:
-        context.ui.say(said(refused.errors[0]), bad=True)
+        context.ui.show_message(format_error(refused.errors[0]), bad=True)
         return
     if keys:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
     else:
-        context.ui.say("Nothing to clean up: all of these are in use, or a rollback or docker keeps them.", bad=True)
+        context.ui.show_message(
+            "Nothing to clean up: all of these are in use, or a rollback or docker keeps them.", bad=True
+        )
 
 
 def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
@@ -97,8 +103,8 @@ def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
     ``config.json`` is wrong for them, or cannot be applied."""
     from backends.change.clean_up import prunable
 
-    things = [thing for key in keys if isinstance(thing := get(snapshot, key), Image | Volume)]
-    return [thing.key for thing in prunable(things, snapshot)]
+    objects = [thing for key in keys if isinstance(thing := get(snapshot, key), Image | Volume)]
+    return [thing.key for thing in prunable(objects, snapshot)]
 
 
 _NEWER = "Asks the registry whether it has a newer image for the tag in use."
@@ -108,7 +114,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         title="layers",
         help="Shows the layers of the image, each with its size and what made it.",
         keys=("i",),
-        later=True,
+        low_priority=True,
         kinds=_IMAGE,
         views=frozenset({"images"}),
         verb="layers",
@@ -121,7 +127,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         title="new volume",
         help="Creates a volume, on any node.",
         keys=("n",),
-        later=True,
+        low_priority=True,
         views=frozenset({"volumes"}),
         group="Object",
         footer=5,
@@ -133,7 +139,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         title="pull image",
         help="Pulls an image, on any node, with your login to its registry.",
         keys=("n",),
-        later=True,
+        low_priority=True,
         views=frozenset({"images"}),
         group="Object",
         verb="pull",
@@ -148,7 +154,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         title="pull again",
         help="Pulls the image's tag again, where a registry may have a newer one by now.",
         keys=("r",),
-        later=True,
+        low_priority=True,
         kinds=_IMAGE,
         several=True,
         views=frozenset({"images"}),
@@ -162,12 +168,12 @@ STORAGE: tuple[ActionSpec, ...] = (
         title="tag",
         help="Gives the image another name, on its node.",
         keys=("a",),
-        later=True,
+        low_priority=True,
         kinds=_IMAGE,
         views=frozenset({"images"}),
         footer=7,
         changes=True,
-        run=edits("tag"),
+        run=prefill_command("tag"),
     ),
     ActionSpec(
         id="image.fetch",
@@ -186,7 +192,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         help="Removes what nothing uses, after showing it: of the marked images or volumes, else of those shown for the"
         " row's node; in Disk the node's images, stopped containers and build cache.",
         keys=("X",),
-        later=True,
+        low_priority=True,
         kinds=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.NODE}),
         several=True,
         views=frozenset({"volumes", "images", "disk"}),
@@ -194,7 +200,9 @@ STORAGE: tuple[ActionSpec, ...] = (
         changes=True,
         run=_clean,
     ),
-    page_action("disk.again", "measure again", "Asks all nodes again what takes room.", "r", later=True, footer=3),
+    page_action(
+        "disk.again", "measure again", "Asks all nodes again what takes room.", "r", low_priority=True, footer=3
+    ),
     ActionSpec(
         id="disk",
         title="disk",
@@ -209,7 +217,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         title="newer image?",
         help=_NEWER,
         keys=("V",),
-        later=True,
+        low_priority=True,
         kinds=frozenset({Kind.IMAGE}),
         several=True,
         views=frozenset({"images"}),
@@ -220,7 +228,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         title="newer image?",
         help=_NEWER,
         keys=("Q",),
-        later=True,
+        low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER}),
         several=True,
         views=frozenset({"services", "containers"}),

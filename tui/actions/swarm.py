@@ -6,10 +6,10 @@ from backends.model import Kind
 from backends.quoting import command_line
 from tui.actions.changing import removal_lines
 from tui.actions.forms import opens_form
-from tui.actions.runs import Opens, OpensForm, there
+from tui.actions.handlers import Opens, OpensForm, can_change_row
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.frame.tabs import NEEDS_MANAGER
-from tui.places import Place
+from tui.locations import Location
 
 _NODE = frozenset({Kind.NODE})
 
@@ -31,7 +31,7 @@ def _is_node(context: ActionContext) -> Applies:
     return True if context.snapshot.in_swarm else "this engine is not in a swarm"
 
 
-def _may_begin(context: ActionContext) -> Applies:
+def _can_init(context: ActionContext) -> Applies:
     engine = context.snapshot.engine
     if engine is None:
         return "no engine has answered yet"
@@ -41,15 +41,15 @@ def _may_begin(context: ActionContext) -> Applies:
 
 
 def _join(context: ActionContext) -> None:
-    context.ui.go(Place("join", argument=" ".join(context.arguments)))
+    context.ui.go(Location("join", argument=" ".join(context.arguments)))
 
 
-def _begin(context: ActionContext) -> None:
+def _init_or_unlock(context: ActionContext) -> None:
     engine = context.snapshot.engine
     if engine is not None and engine.swarm.state == "locked":
-        context.ui.go(Place("unlock"))
+        context.ui.go(Location("unlock"))
     else:
-        context.ui.go(Place("form", argument="swarm-init"))
+        context.ui.go(Location("form", argument="swarm-init"))
 
 
 def leave_line(context: ActionContext) -> str:
@@ -57,7 +57,7 @@ def leave_line(context: ActionContext) -> str:
     return "docker swarm leave --force" if context.snapshot.is_manager else "docker swarm leave"
 
 
-def _lost(context: ActionContext) -> Applies:
+def _quorum_lost(context: ActionContext) -> Applies:
     snapshot = context.snapshot
     if not snapshot.is_manager:
         return "this engine is no manager"
@@ -96,7 +96,7 @@ SWARM: tuple[ActionSpec, ...] = (
         views=frozenset({"nodes"}),
         footer=8,
         changes=True,
-        when=there,
+        when=can_change_row,
         run=_remove,
     ),
     ActionSpec(
@@ -118,8 +118,8 @@ SWARM: tuple[ActionSpec, ...] = (
         keys=("ctrl+n",),
         views=NEEDS_MANAGER | {"overview", "info"},
         changes=True,
-        when=_may_begin,
-        run=_begin,
+        when=_can_init,
+        run=_init_or_unlock,
     ),
     ActionSpec(
         id="swarm.join",
@@ -140,8 +140,8 @@ SWARM: tuple[ActionSpec, ...] = (
         verb="init",
         aliases=("unlock",),
         changes=True,
-        when=_may_begin,
-        run=_begin,
+        when=_can_init,
+        run=_init_or_unlock,
     ),
     ActionSpec(
         id="swarm.recover",
@@ -150,7 +150,7 @@ SWARM: tuple[ActionSpec, ...] = (
         group="Program",
         verb="recover",
         changes=True,
-        when=_lost,
+        when=_quorum_lost,
         run=_recover,
     ),
     ActionSpec(

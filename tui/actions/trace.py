@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind
+from tui.actions.handlers import page_action
 from tui.actions.objects import find, name_of
 from tui.actions.opening import scope_with
-from tui.actions.runs import page_action
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.actions.trace_ends import KINDS, read_end
+from tui.actions.trace_endpoints import KINDS, parse_endpoint
 from tui.actions.views import LIST_IDS
-from tui.places import Place
+from tui.locations import Location
 
 
-def _ends(context: ActionContext) -> tuple[Key, str]:
+def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
     """Reads ``:trace [FROM] TO``: where it begins, and the other end as typed, empty if that is to be asked. Raises
     ``ValueError`` with a sentence."""
     *first, to = context.arguments or ("",)
@@ -25,30 +25,30 @@ def _ends(context: ActionContext) -> tuple[Key, str]:
         raise ValueError(source)
     if source is None:
         raise ValueError("trace needs both ends here, such as web db:5432")
-    read = read_end(to) if to else ""
-    if to and isinstance(read, str):
-        raise ValueError(read)
+    parsed = parse_endpoint(to) if to else ""
+    if to and isinstance(parsed, str):
+        raise ValueError(parsed)
     return source, to
 
 
-def _told(context: ActionContext) -> str:
-    source, to = _ends(context)
+def _preview(context: ActionContext) -> str:
+    source, to = _parse_endpoints(context)
     return f"Finds out why {name_of(context.snapshot, source)} cannot reach {to or 'another end, which it asks for'}."
 
 
 def _trace(context: ActionContext) -> None:
     """Goes to the trace; asks for the other end first where it is not given."""
     try:
-        source, to = _ends(context)
+        source, to = _parse_endpoints(context)
     except ValueError as problem:
-        context.ui.say(f"{str(problem).rstrip('.')}.", bad=True)
+        context.ui.show_message(f"{str(problem).rstrip('.')}.", bad=True)
         return
     if not to:
         context.ui.prompt("trace", source)
     elif context.target == source:
-        context.ui.go(Place("trace", scope_with(context.place, source), argument=to))
+        context.ui.go(Location("trace", scope_with(context.location, source), argument=to))
     else:
-        context.ui.go(Place("trace", (source,), argument=to))
+        context.ui.go(Location("trace", (source,), argument=to))
 
 
 TRACE: tuple[ActionSpec, ...] = (
@@ -57,7 +57,7 @@ TRACE: tuple[ActionSpec, ...] = (
         title="trace",
         help="Finds out why it cannot reach another end: tests every hop, names the cause and the mend.",
         keys=("T",),
-        later=True,
+        low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE}),
         views=(LIST_IDS | {"describe"}) - {"alarms", "ports", "names"},
         footer=8,
@@ -70,7 +70,7 @@ TRACE: tuple[ActionSpec, ...] = (
         group="Object",
         verb="trace",
         arguments="[FROM] TO[:PORT]",
-        told=_told,
+        preview=_preview,
         run=_trace,
     ),
     ActionSpec(
@@ -78,15 +78,15 @@ TRACE: tuple[ActionSpec, ...] = (
         title="trace",
         help="Finds out why nobody reaches the published port: from a node, a service or a container.",
         keys=("T",),
-        later=True,
+        low_priority=True,
         views=frozenset({"ports"}),
         group="Object",
         footer=2,
         run=lambda context: context.ui.prompt("trace-port"),
     ),
-    page_action("trace.again", "again", "Tests every hop again.", "r", footer=1, later=True),
+    page_action("trace.again", "again", "Tests every hop again.", "r", footer=1, low_priority=True),
     page_action(
-        "trace.shell", "shell there", "Opens a shell on the node that needs the mend.", "x", footer=3, later=True
+        "trace.shell", "shell there", "Opens a shell on the node that needs the mend.", "x", footer=3, low_priority=True
     ),
-    page_action("trace.reverse", "reverse", "Traces from the other end to this one.", "R", footer=2, later=True),
+    page_action("trace.reverse", "reverse", "Traces from the other end to this one.", "R", footer=2, low_priority=True),
 )

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from backends.model import Kind
+from tui.actions.handlers import Opens
 from tui.actions.objects import get, name_of
-from tui.actions.opening import scope_with, show
-from tui.actions.runs import Opens
+from tui.actions.opening import scope_with, show_in_list
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
-from tui.places import Place
+from tui.locations import Location
 
 _SIDES = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE})
 _VIEW = frozenset({"traffic"})
@@ -17,18 +17,18 @@ _VIEW = frozenset({"traffic"})
 def _open(context: ActionContext) -> None:
     key = context.target
     if key is not None:
-        scope = context.place.scope if context.place.view == "traffic" else scope_with(context.place, key)[:-1]
+        scope = context.location.scope if context.location.view == "traffic" else scope_with(context.location, key)[:-1]
         # Back at an object that one came through, the way there is forgotten.
         scope = scope[: scope.index(key)] if key in scope else scope
-        context.ui.go(Place("traffic", (*scope, key)))
+        context.ui.go(Location("traffic", (*scope, key)))
 
 
 def _is_other(context: ActionContext) -> Applies:
-    key, here = context.target, context.place.scope[-1:]
-    return f"this is the traffic of {name_of(context.snapshot, key)}" if key is not None and here == (key,) else True
+    key, current = context.target, context.location.scope[-1:]
+    return f"this is the traffic of {name_of(context.snapshot, key)}" if key is not None and current == (key,) else True
 
 
-def _is_there(context: ActionContext) -> Applies:
+def _exists(context: ActionContext) -> Applies:
     key = context.target
     gone = key is not None and get(context.snapshot, key) is None
     return f"the {key.kind.value} is gone" if key is not None and gone else True
@@ -36,11 +36,11 @@ def _is_there(context: ActionContext) -> Applies:
 
 def _to_object(context: ActionContext) -> None:
     if context.target is not None:
-        show(context, context.target)
+        show_in_list(context, context.target)
 
 
 def _to(view: str, context: ActionContext) -> None:
-    context.ui.go(Place(view, cursor=context.target))
+    context.ui.go(Location(view, cursor=context.target))
 
 
 TRAFFIC: tuple[ActionSpec, ...] = (
@@ -49,7 +49,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         title="traffic",
         help="Shows who calls it, whom it calls, over which network, and what it listens on.",
         keys=("m",),
-        later=True,
+        low_priority=True,
         kinds=_SIDES,
         views=(LIST_IDS | {"describe"}) - {"topology", "traffic", "alarms"},
         verb="traffic",
@@ -62,7 +62,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         title="its traffic",
         help="Shows the traffic of the other side.",
         keys=("enter",),
-        later=True,
+        low_priority=True,
         kinds=_SIDES,
         views=_VIEW,
         group="Page",
@@ -75,12 +75,12 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         title="go to it",
         help="Goes to the other side in its list.",
         keys=("o",),
-        later=True,
+        low_priority=True,
         kinds=_SIDES,
         views=_VIEW,
         group="Page",
         footer=2,
-        when=_is_there,
+        when=_exists,
         run=_to_object,
     ),
     ActionSpec(
@@ -96,7 +96,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         title="what does",
         help="Shows who really talks to whom, in place of who could.",
         keys=("m",),
-        later=True,
+        low_priority=True,
         views=frozenset({"topology"}),
         group="Page",
         footer=1,
@@ -107,7 +107,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         title="what can",
         help="Shows who could talk to whom, in place of who does.",
         keys=("m",),
-        later=True,
+        low_priority=True,
         views=_VIEW,
         group="Page",
         footer=3,

@@ -19,12 +19,12 @@ _SERVICE = frozenset({Kind.SERVICE})
 _TRAFFIC = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER})
 
 
-class View(Struct, frozen=True, kw_only=True):
+class ViewSpec(Struct, frozen=True, kw_only=True):
     """List view or page."""
 
     id: str
     title: str
-    what: str
+    description: str
     """Part of a sentence for help: ``list of services``."""
     aliases: tuple[str, ...] = ()
     """Words at ``:`` beside its id."""
@@ -38,12 +38,19 @@ _TITLES = {"yaml": "YAML", "help": "Keys"}
 _KEYS = {view: key for view, key, _, _ in TABS}
 
 
-def _view(id: str, what: str, aliases: str = "", kinds: frozenset[Kind] = frozenset()) -> View:
-    return View(id=id, title=_title(id), what=what, aliases=tuple(aliases.split()), key=_KEYS.get(id, ""), kinds=kinds)
+def _view(id: str, description: str, aliases: str = "", kinds: frozenset[Kind] = frozenset()) -> ViewSpec:
+    return ViewSpec(
+        id=id,
+        title=_title(id),
+        description=description,
+        aliases=tuple(aliases.split()),
+        key=_KEYS.get(id, ""),
+        kinds=kinds,
+    )
 
 
 #: List views, in the order of their tabs, then those behind ``0``.
-LISTS: tuple[View, ...] = (
+LISTS: tuple[ViewSpec, ...] = (
     _view(
         "overview",
         "problems, quorum, nodes and services at a glance",
@@ -77,7 +84,7 @@ LISTS: tuple[View, ...] = (
 MORE_IDS: tuple[str, ...] = tuple(view for view, _ in MORE)
 
 #: Lists that are only drilled into.
-INNER: tuple[View, ...] = (
+INNER: tuple[ViewSpec, ...] = (
     _view("endpoints", "endpoints of a network", "", _TRAFFIC),
     _view("rollout", "one rollout, replica by replica", "", frozenset({Kind.TASK})),
     _view("traffic", "who talks to whom", "", _TRAFFIC | {Kind.NODE}),
@@ -98,7 +105,7 @@ INNER: tuple[View, ...] = (
 )
 
 #: Pages: one text or table about one thing, with ``esc`` back.
-PAGES: tuple[View, ...] = (
+PAGES: tuple[ViewSpec, ...] = (
     _view("describe", "description of an object", "", ALL_KINDS),
     _view("inside", "processes and changed files of a container", "", frozenset({Kind.CONTAINER})),
     _view("layers", "layers of an image", "", frozenset({Kind.IMAGE})),
@@ -132,5 +139,5 @@ TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "al
 
 def title(view: str) -> str:
     """Returns the title of a view on screen; the id of an unknown one."""
-    known = VIEWS.get(view)
-    return known.title if known else _title(view)
+    spec = VIEWS.get(view)
+    return spec.title if spec else _title(view)

@@ -50,7 +50,7 @@ def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = 
         if 0 <= column < total and cells[column][1] == "line":
             joint = "┼" if column in below and column in above else "┬" if column in below else "┴"
             cells[column] = (joint, "line")
-    return merged(cells)
+    return merge_cells(cells)
 
 
 def _write(cells: list[tuple[str, str]], at: int, row: Line) -> None:
@@ -66,7 +66,7 @@ def _write(cells: list[tuple[str, str]], at: int, row: Line) -> None:
             at += size
 
 
-def merged(cells: Sequence[tuple[str, str]]) -> Line:
+def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
     """Joins neighbouring cells of one style."""
     out: list[tuple[str, str]] = []
     for char, style in cells:
@@ -77,7 +77,7 @@ def merged(cells: Sequence[tuple[str, str]]) -> Line:
     return tuple(out)
 
 
-def joints(widths: Sequence[int]) -> tuple[int, ...]:
+def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
     """Columns of the lines between blocks of these widths."""
     out: list[int] = []
     at = 0
@@ -88,11 +88,11 @@ def joints(widths: Sequence[int]) -> tuple[int, ...]:
     return tuple(out)
 
 
-def beside(blocks: Sequence[Block], widths: Sequence[int], height: int, above: Sequence[int] = ()) -> list[Line]:
+def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, above: Sequence[int] = ()) -> list[Line]:
     """Blocks beside each other with their rule on top, exactly ``height`` rows; what is too much is left out and
     counted in the last row."""
     out = [rule(blocks, widths, above)]
-    bodies = [clipped(block.rows, height - 1) for block in blocks]
+    bodies = [clip_rows(block.rows, height - 1) for block in blocks]
     for index in range(height - 1):
         row: list[tuple[str, str]] = []
         for column, (body, width) in enumerate(zip(bodies, widths, strict=True)):
@@ -107,7 +107,7 @@ def beside(blocks: Sequence[Block], widths: Sequence[int], height: int, above: S
     return out
 
 
-def clipped(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Block]:
+def clip_rows(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Block]:
     """At most ``height`` rows; where some do not fit the last one says how many."""
     if len(rows) <= height:
         return rows

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends import quoting
-from backends.redaction import redacted_text, redacted_words
+from backends.redaction import redacted_arguments, redacted_text
 from tui.text.clean import clean
 from tui.text.fit import width as text_width
 from tui.text.fit import wrap
@@ -61,5 +61,5 @@ def check_line(test: Sequence[str]) -> str:
     """A health check's test without secrets: ``CMD`` words are quoted, a ``CMD-SHELL`` line is whole."""
     kind, *words = test or ("",)
     if kind == "CMD":
-        return quoting.join(redacted_words(words))
+        return quoting.join(redacted_arguments(words))
     return redacted_text(" ".join(words if kind == "CMD-SHELL" else test))

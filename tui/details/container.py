@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.model import Attachment, Container, ContainerDetail, Snapshot
 from backends.quoting import command_line, join
-from backends.redaction import redacted_text, redacted_value, redacted_words
+from backends.redaction import redacted_arguments, redacted_text, redacted_value
 from backends.state.health import container_health
 from backends.state.relations import relations
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
@@ -12,11 +12,11 @@ from tui.details.command import check_line
 from tui.details.errors import error_text
 from tui.details.load import load_block, load_row
 from tui.details.machines.reach import reached_line
-from tui.details.phrases import amounts, capabilities, mount_line
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
-from tui.details.task import meaning
-from tui.look.symbols import judged, state, sym
-from tui.tables.spec import Detail, Moment
+from tui.details.spec_text import capabilities, format_resources, mount_line
+from tui.details.task import explain_error
+from tui.look.symbols import health_state, state, sym
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import age, ago, clock, duration, plural
 from tui.text.fit import image_line, wrap
 from tui.text.span import Line, line
@@ -24,10 +24,10 @@ from tui.text.span import Line, line
 
 def container_name(container: Container, snapshot: Snapshot) -> str:
     """Short name: ``webapp1.2`` for a task's container, else the container's own."""
-    known = relations(snapshot)
-    name = known.short_name(container.name, container.task_id)
-    task = known.task_of(container) if name == container.name else None  # it was renamed, or is no replica
-    return known.task_name(task) if task is not None else name or container.id[:12]
+    related = relations(snapshot)
+    name = related.short_name(container.name, container.task_id)
+    task = related.task_of(container) if name == container.name else None  # it was renamed, or is no replica
+    return related.task_name(task) if task is not None else name or container.id[:12]
 
 
 def is_past(container: Container, snapshot: Snapshot) -> bool:
@@ -38,38 +38,38 @@ def is_past(container: Container, snapshot: Snapshot) -> bool:
     return task is not None and task.desired_state in ("shutdown", "remove")
 
 
-def container_word(container: Container, snapshot: Snapshot) -> tuple[str, str]:
+def container_status(container: Container, snapshot: Snapshot) -> tuple[str, str]:
     """State word and what is written for it: ``up 9d`` needs the age put behind it by the caller. One that ended is
     judged as its task is: a kill that nobody asked for is a failure."""
     h = container_health(container)
     if container.state == "exited":
         code = container.exit_code
         task = relations(snapshot).task_of(container)
-        said = "exited" if code is None else f"exited {code}"
-        return "failed" if task is not None and task.failed else h.word, said
+        text = "exited" if code is None else f"exited {code}"
+        return "failed" if task is not None and task.failed else h.word, text
     return h.word, ""
 
 
-def container_state_line(container: Container, moment: Moment) -> Line:
+def container_state_line(container: Container, ctx: RenderContext) -> Line:
     """``● up 9d``, ``◐ starting``, ``✗ exited 126``."""
-    word, said = container_word(container, moment.snapshot)
-    if not said and word in ("running", "healthy"):
-        since = age(container.since, moment.now)
-        said = f"up {since}".strip()
-    elif word == "failing":
-        said = "unhealthy"
+    status, text = container_status(container, ctx.snapshot)
+    if not text and status in ("running", "healthy"):
+        since = age(container.since, ctx.now)
+        text = f"up {since}".strip()
+    elif status == "failing":
+        text = "unhealthy"
     elif container.state == "created":
-        said = "created"
-    return judged(word, said)
+        text = "created"
+    return health_state(status, text)
 
 
 def container_detail(
-    container: Container, moment: Moment, cells: int, extra: ContainerDetail | None = None, *, full: bool = False
+    container: Container, ctx: RenderContext, cells: int, extra: ContainerDetail | None = None, *, full: bool = False
 ) -> Detail:
     """The description of a container. ``extra`` comes from inspecting it; ``full`` for its own page."""
-    snapshot = moment.snapshot
-    sheet = Sheet(moment, cells, full=full)
-    _what(sheet, container, extra)
+    snapshot = ctx.snapshot
+    sheet = Sheet(ctx, cells, full=full)
+    _summary(sheet, container, extra)
     _error(sheet, container, extra)
     load_block(sheet, container.key)
     _networks(sheet, container, extra)
@@ -81,7 +81,7 @@ def container_detail(
         for mount in mounts:
             sheet.text(mount_line(mount), hang=2)
     if extra is not None:
-        _runs_with(sheet, container, extra)
+        _configuration(sheet, container, extra)
         _probes(sheet, extra)
     else:
         sheet.head("Configuration")
@@ -92,7 +92,7 @@ def container_detail(
             sheet.pairs("", container.labels)
         elif not container.service_id:
             sheet.head("Labels", plural(len(container.labels), "label"))
-            sheet.text((listing(sorted(container.labels), most=4), "muted"))
+            sheet.text((listing(sorted(container.labels), max_items=4), "muted"))
     if container.service_id:
         command = command_line("docker inspect", container.name or container.id[:12])
         sheet.command(command)
@@ -102,29 +102,29 @@ def container_detail(
     return Detail(
         name,
         sheet.lines,
-        _compact(container, moment, cells, extra),
+        _compact(container, ctx, cells, extra),
         command,
         None if container.service_id else container.key,
     )
 
 
-def _what(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> None:
-    moment = sheet.moment
-    snapshot = moment.snapshot
+def _summary(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> None:
+    ctx = sheet.ctx
+    snapshot = ctx.snapshot
     restarts = ""
     if extra is not None:
         count = extra.restart_count
         restarts = f", restarted {count} times" if count else ", never restarted"
     health = f", {container.health}" if container.health else ""
-    sheet.fact("state", container_state_line(container, moment), health, restarts)
+    sheet.fact("state", container_state_line(container, ctx), health, restarts)
     digest = container.image_id.removeprefix("sha256:")[: 64 if sheet.full else 12]
     sheet.fact("image", spaced(image_line(short_image(container.image)), (digest, "muted")))
     node = snapshot.nodes.get(container.node_id)
-    here = container.node_id == snapshot.node_id
+    is_local = container.node_id == snapshot.node_id
     where = node.name if node else (snapshot.engine.name if snapshot.engine else "")
-    away = reached_line(node, moment) if node is not None and not here and node.id in snapshot.links else ()
+    connection = reached_line(node, ctx) if node is not None and not is_local and node.id in snapshot.links else ()
     address = (node.address if node else "", "muted")
-    sheet.fact("node", spaced(where, address, "this node" if here and node else away))
+    sheet.fact("node", spaced(where, address, "this node" if is_local and node else connection))
     task = relations(snapshot).task_of(container)
     if container.service_name:
         slot = f" slot {task.slot}" if task and task.slot else ""
@@ -134,16 +134,16 @@ def _what(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> 
         sheet.fact("belongs to", "compose project ", (container.project, "bold"))
     pid = f"pid {extra.pid}" if extra is not None and extra.pid else ""
     sheet.fact("id", spaced(container.id if sheet.full else container.id[:12], (pid, "muted")))
-    sheet.fact("created", ago(container.created, moment.now))
+    sheet.fact("created", ago(container.created, ctx.now))
     sheet.fact("name", container.name if sheet.full else "")
     if extra is not None and extra.finished and container.state != "running":
         code = extra.exit_code
-        said = EXIT_MEANINGS.get(code, "") if code else ""
-        sheet.fact("ended", spaced(clock(extra.finished, moment.now), f"exit {code}", (said, "muted")))
+        explanation = EXIT_MEANINGS.get(code, "") if code else ""
+        sheet.fact("ended", spaced(clock(extra.finished, ctx.now), f"exit {code}", (explanation, "muted")))
 
 
 def _error(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> None:
-    task = relations(sheet.moment.snapshot).task_of(container)
+    task = relations(sheet.ctx.snapshot).task_of(container)
     text = (extra.error if extra else "") or (error_text(task) if task and task.failed else "")
     code = container.exit_code if container.state != "running" else None
     killed = extra is not None and extra.oom_killed
@@ -151,12 +151,12 @@ def _error(sheet: Sheet, container: Container, extra: ContainerDetail | None) ->
         return
     sheet.head("Error")
     if text:
-        sheet.words(text, "err")
+        sheet.verbatim(text, "err")
     if killed:
         sheet.text(("Out of memory: it exceeded its limit and the kernel killed it.", "err"))
-    said = meaning(text, code)
-    if said and not killed:
-        sheet.text(said)
+    explanation = explain_error(text, code)
+    if explanation and not killed:
+        sheet.text(explanation)
 
 
 def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> None:
@@ -176,7 +176,7 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
     rows = [(line(a.network), line(_address(a)), ((a.mac if sheet.full else a.gateway, "muted"),)) for a in attached]
     sheet.grid(("Networks", "address", "MAC" if sheet.full else "gateway"), rows, cuts="m")
     aliases = sorted({alias for a in attached for alias in a.aliases if not container.id.startswith(alias)})
-    names = line(("names ", "muted"), listing(aliases, most=6)) if aliases else ()
+    names = line(("names ", "muted"), listing(aliases, max_items=6)) if aliases else ()
     sandbox = line(("sandbox ", "muted"), extra.sandbox_id[:12]) if extra is not None and extra.sandbox_id else ()
     sheet.text(spaced(sandbox, names), hang=2)
     if sheet.full and extra is not None:
@@ -201,28 +201,31 @@ def _ports(sheet: Sheet, container: Container) -> None:
             rows[line(shown, (f" {sym('to')} ", "muted"), f"{port.container_port}/{port.protocol}")] = None
         else:
             rows[((f"{port.container_port}/{port.protocol}", ""), ("   not published", "muted"))] = None
-    service = sheet.moment.snapshot.services.get(container.service_id)
+    service = sheet.ctx.snapshot.services.get(container.service_id)
     for published in service.ports if service else ():
         if published.mode == "ingress":
             shown = line((str(published.published), "strong bold"), (f" {sym('to')} ", "muted"))
-            said = line(f"{published.target}/{published.protocol}", ("    ingress, on every node", "muted"))
+            target_text = line(f"{published.target}/{published.protocol}", ("    ingress, on every node", "muted"))
             rows.pop(((f"{published.target}/{published.protocol}", ""), ("   not published", "muted")), None)
-            rows[line(shown, said)] = None
+            rows[line(shown, target_text)] = None
     if rows:
         sheet.head("Ports")
         for row in rows:
             sheet.text(row)
 
 
-def _runs_with(sheet: Sheet, container: Container, extra: ContainerDetail) -> None:
+def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -> None:
     sheet.head("Configuration")
-    words = join(redacted_words((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
-    sheet.fact("command", words)
+    command = join(redacted_arguments((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
+    sheet.fact("command", command)
     where = labelled("in", extra.workdir) if extra.workdir else ""
     sheet.fact("user", spaced(extra.user or "default of the image, else root", where))
     sheet.fact("host name", extra.hostname if not container.id.startswith(extra.hostname or "?") else "")
     sheet.environment(extra.env)
-    limits = (amounts(extra.nano_cpus, extra.memory), f"{extra.pids_limit} processes" if extra.pids_limit > 0 else "")
+    limits = (
+        format_resources(extra.nano_cpus, extra.memory),
+        f"{extra.pids_limit} processes" if extra.pids_limit > 0 else "",
+    )
     sheet.fact("limits", ", ".join(filter(None, limits)) or ("none", "muted"))
     special = {"privileged": extra.privileged, "read only root": extra.read_only, "init": extra.init, "tty": extra.tty}
     sheet.fact("special", (", ".join(word for word, on in special.items() if on), "warn" if extra.privileged else ""))
@@ -250,14 +253,14 @@ def _probes(sheet: Sheet, extra: ContainerDetail) -> None:
     failing = f"{extra.health_failing_streak} failures in a row" if extra.health_failing_streak else ""
     sheet.head("Health checks", failing)
     for probe in reversed(extra.health_log if sheet.full else extra.health_log[-2:]):
-        word = "healthy" if probe.exit_code == 0 else "failed"
-        when = (clock(probe.start, sheet.moment.now), "muted")
-        sheet.text(spaced(when, state(word), f"exit {probe.exit_code}" if probe.exit_code else ""))
-        sheet.words(probe.output.strip(), "muted" if probe.exit_code == 0 else "", indent=2)
+        status = "healthy" if probe.exit_code == 0 else "failed"
+        when = (clock(probe.start, sheet.ctx.now), "muted")
+        sheet.text(spaced(when, state(status), f"exit {probe.exit_code}" if probe.exit_code else ""))
+        sheet.verbatim(probe.output.strip(), "muted" if probe.exit_code == 0 else "", indent=2)
 
 
-def _compact(container: Container, moment: Moment, cells: int, extra: ContainerDetail | None) -> tuple[Line, ...]:
-    snapshot = moment.snapshot
+def _compact(container: Container, ctx: RenderContext, cells: int, extra: ContainerDetail | None) -> tuple[Line, ...]:
+    snapshot = ctx.snapshot
     task = relations(snapshot).task_of(container)
     rows: list[Line] = []
     error = (extra.error if extra else "") or (error_text(task) if task and task.failed else "")
@@ -268,7 +271,7 @@ def _compact(container: Container, moment: Moment, cells: int, extra: ContainerD
     slot = f"{container.service_name}{f' slot {task.slot}' if task and task.slot else ''}"
     owner = labelled("task of", slot) if container.service_name else ""
     rows.append(one_row("node", spaced(where, owner, labelled("id", container.id[:12])), cells=cells))
-    if load := load_row(moment, container.key, cells):
+    if load := load_row(ctx, container.key, cells):
         rows.append(load)
     networks = [f"{a.network} {host(a.ipv4 or a.ipv6)}".strip() for a in container.networks]
     rows.append(one_row("networks", spaced(*networks) or (container.network_mode or "none", "muted"), cells=cells))

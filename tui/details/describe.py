@@ -14,10 +14,10 @@ from tui.details.service import service_detail
 from tui.details.stack import stack_detail
 from tui.details.storage import data_detail, image_detail, volume_detail
 from tui.details.task import task_detail
-from tui.tables.spec import Detail, Moment
+from tui.tables.spec import Detail, RenderContext
 
 #: Lines longer than this are hard to read; a wider page leaves the rest blank.
-READABLE = 110
+MAX_TEXT_WIDTH = 110
 
 
 _DETAILS: dict[Kind, Callable[..., Detail]] = {
@@ -34,12 +34,12 @@ _DETAILS: dict[Kind, Callable[..., Detail]] = {
 }
 
 
-def describe(key: Key, moment: Moment, width: int, extra: ContainerDetail | None = None) -> Detail | None:
+def describe(key: Key, ctx: RenderContext, width: int, extra: ContainerDetail | None = None) -> Detail | None:
     """The whole description of an object at a width in cells; ``None`` where it is not (or no longer) known.
 
     ``extra`` is what inspecting a container told (``backends.wire.container_detail``).
     """
-    found, cells = get(moment.snapshot, key), min(width, READABLE)
-    if isinstance(found, Container):
-        return container_detail(found, moment, cells, extra, full=True)
-    return _DETAILS[key.kind](found, moment, cells, full=True) if found is not None else None
+    obj, cells = get(ctx.snapshot, key), min(width, MAX_TEXT_WIDTH)
+    if isinstance(obj, Container):
+        return container_detail(obj, ctx, cells, extra, full=True)
+    return _DETAILS[key.kind](obj, ctx, cells, full=True) if obj is not None else None

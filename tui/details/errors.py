@@ -10,7 +10,7 @@ from msgspec import Struct
 from backends.model import Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from tui.details.sheet import Sheet, one_row, spaced
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import clock
 from tui.text.span import Line, line
 
@@ -18,17 +18,17 @@ from tui.text.span import Line, line
 _IDS = re.compile(r"\b[0-9a-f]{12,}\b")
 
 #: Distinct errors shown in a pane; the describe page shows all.
-_ERRORS = 3
+_MAX_ERRORS = 3
 #: Last lines of a log that are read of a failed task, and shown in a pane.
 LOG_LINES, _LOG_ROWS = 20, 6
 
 
-class LastWords(Struct, frozen=True):
+class LastLogLines(Struct, frozen=True):
     """The end of a task's log; ``problem`` is why it cannot be read."""
 
     lines: tuple[str, ...] = ()
     problem: str = ""
-    waiting: bool = False
+    loading: bool = False
 
 
 def error_text(task: Task) -> str:
@@ -45,7 +45,7 @@ def fingerprint(text: str) -> str:
     return _IDS.sub("#", text.strip())
 
 
-def happened(task: Task) -> float:
+def state_time(task: Task) -> float:
     """Time at which a task entered its state; 0 where it is not known."""
     return task.since or task.updated or task.created or 0.0
 
@@ -53,40 +53,40 @@ def happened(task: Task) -> float:
 def error_block(sheet: Sheet, tasks: Sequence[Task], title: str = "Last errors", *, on_node: bool = False) -> None:
     """``Last errors``: newest first, each text once and whole, equal ones counted. ``on_node`` says that they are
     one node's tasks, of many services: their names are told then, not slot and node."""
-    wrong = sorted((t for t in tasks if error_text(t)), key=happened, reverse=True)
-    if not wrong:
+    errored = sorted((t for t in tasks if error_text(t)), key=state_time, reverse=True)
+    if not errored:
         return
     groups: dict[str, list[Task]] = {}
-    for task in wrong:
+    for task in errored:
         groups.setdefault(fingerprint(error_text(task)), []).append(task)
-    now = sheet.moment.now
-    recent = sum(1 for t in wrong if t.failed and now - happened(t) <= 600)
-    day = sum(1 for t in wrong if t.failed and now - happened(t) <= 86400)
+    now = sheet.ctx.now
+    recent = sum(1 for t in errored if t.failed and now - state_time(t) <= 600)
+    day = sum(1 for t in errored if t.failed and now - state_time(t) <= 86400)
     sheet.head(title, f"{recent} in 10 min" if recent else f"{day} in 24 h" if day else "")
-    shown = list(groups.values()) if sheet.full else list(groups.values())[:_ERRORS]
+    shown = list(groups.values()) if sheet.full else list(groups.values())[:_MAX_ERRORS]
     for members in shown:
-        _one(sheet, members, on_node)
+        _error_group(sheet, members, on_node)
     if len(groups) > len(shown):
         sheet.text((f"{len(groups) - len(shown)} earlier errors", "muted"))
 
 
-def _one(sheet: Sheet, members: Sequence[Task], on_node: bool) -> None:
+def _error_group(sheet: Sheet, members: Sequence[Task], on_node: bool) -> None:
     newest = members[0]
     code = f"exit {newest.exit_code}" if newest.exit_code else ""
     sheet.text(spaced(_head(sheet, newest, on_node), (code, "muted"), gap=2))
-    live = newest.failed and sheet.moment.now - happened(newest) <= 600
-    sheet.words(error_text(newest), "err" if live else "", indent=2)
+    live = newest.failed and sheet.ctx.now - state_time(newest) <= 600
+    sheet.verbatim(error_text(newest), "err" if live else "", indent=2)
     if len(members) > 1:
         more = f"same error, {len(members) - 2} more" if len(members) > 2 else "same error"
         sheet.text(spaced(_head(sheet, members[1], on_node), (more, "muted"), gap=2))
 
 
 def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...]:
-    when = clock(happened(task) or None, sheet.moment.now)
+    when = clock(state_time(task) or None, sheet.ctx.now)
     if on_node:
-        name = relations(sheet.moment.snapshot).task_name(task)
+        name = relations(sheet.ctx.snapshot).task_name(task)
         return spaced(line((when, "muted")), line((name, "")), gap=2)
-    node = sheet.moment.snapshot.nodes.get(task.node_id)
+    node = sheet.ctx.snapshot.nodes.get(task.node_id)
     slot = f"slot {task.slot}" if task.slot else ""
     return spaced(*(line((w, "muted")) for w in (when, slot, node.name if node else "")), gap=2)
 
@@ -96,25 +96,25 @@ def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
     container."""
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()
-    return max((t for t in tasks if t.failed and t.container_id), key=happened, default=None)
+    return max((t for t in tasks if t.failed and t.container_id), key=state_time, default=None)
 
 
-def last_words_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) -> None:
+def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) -> None:
     """``Last log lines`` of the newest of some tasks whose log was read; ``whole`` leaves none out."""
-    words = sheet.moment.words
-    read = (task for task in tasks if task.id in words)
-    task = max(read, key=lambda one: (not words[one.id].waiting, happened(one)), default=None)
+    logs = sheet.ctx.last_logs
+    read = (task for task in tasks if task.id in logs)
+    task = max(read, key=lambda one: (not logs[one.id].loading, state_time(one)), default=None)
     if task is None:
         return
-    found = words[task.id]
-    sheet.head("Last log lines", ((sheet.moment.hint("l"), "strong bold"), (" logs", "muted")))
-    if found.waiting or not found.lines:
-        sheet.text(("loading" if found.waiting else found.problem or "empty", "muted"))
-    for text in found.lines if whole or sheet.full else found.lines[-_LOG_ROWS:]:
-        sheet.words(text)
+    tail = logs[task.id]
+    sheet.head("Last log lines", ((sheet.ctx.hint("l"), "strong bold"), (" logs", "muted")))
+    if tail.loading or not tail.lines:
+        sheet.text(("loading" if tail.loading else tail.problem or "empty", "muted"))
+    for text in tail.lines if whole or sheet.full else tail.lines[-_LOG_ROWS:]:
+        sheet.verbatim(text)
 
 
-def last_words_rows(task: Task, moment: Moment, cells: int) -> list[Line]:
+def last_log_rows(task: Task, ctx: RenderContext, cells: int) -> list[Line]:
     """The last two for a compact detail: they tell more than what we make of the error."""
-    lines = moment.words[task.id].lines[-2:] if task.id in moment.words else ()
+    lines = ctx.last_logs[task.id].lines[-2:] if task.id in ctx.last_logs else ()
     return [one_row("" if at else "log", text, cells=cells) for at, text in enumerate(lines)]

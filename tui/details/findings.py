@@ -11,10 +11,10 @@ from tui.details.container import container_detail
 from tui.details.network.network import network_detail
 from tui.details.node import node_detail
 from tui.details.service import service_detail
-from tui.frame.interest import MOST, unread
-from tui.look.symbols import judged
-from tui.places import Place
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.frame.interest import MAX_SERVICES, services_without_tasks_read
+from tui.locations import Location
+from tui.look.symbols import health_state
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock
 from tui.text.clean import clean
 from tui.text.fit import width, words_within, wrap, wrap_line
@@ -31,65 +31,65 @@ class FindingRow(Value, frozen=True, kw_only=True):
 
     key: Key
     """Its object's, unless another finding has that already."""
-    place: int
+    position: int
     finding: Finding
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[FindingRow]:
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[FindingRow]:
     rows: dict[Key, FindingRow] = {}
     for index, finding in enumerate(findings(snapshot, snapshot.taken)):
         key = finding.key
         if key in rows:
             key = Key(Kind.ENGINE, f"finding/{finding.key.kind}/{finding.key.id}/{finding.word}/{index}")
-        rows[key] = FindingRow(key=key, place=index, finding=finding)
+        rows[key] = FindingRow(key=key, position=index, finding=finding)
     return rows.values()
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> Iterable[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
     # ``kinds`` too: a newer listing can change the state of a service without changing an object.
     return None if changes.keys or changes.links or changes.kinds else ()
 
 
-def _what(row: FindingRow, moment: Moment) -> Line:
-    return ((row.finding.sentence, ""),)
+def _what(row: FindingRow, ctx: RenderContext) -> Line:
+    return ((row.finding.message, ""),)
 
 
-def _since(row: FindingRow, moment: Moment) -> Line:
-    when = clock(row.finding.since, moment.now)
+def _since(row: FindingRow, ctx: RenderContext) -> Line:
+    when = clock(row.finding.since, ctx.now)
     if len(when) == 8 and when[2] == ":":
         when = when[:5]
     return ((f"since {when}" if when else "", "muted"),)
 
 
-def _under(row: FindingRow, moment: Moment, cells: int) -> Sequence[Line]:
+def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """The rest of a sentence that did not fit, the whole error, and the ways to go on."""
     f = row.finding
     # Room that the other columns leave for WHAT.
-    rest = _rest(f.sentence, cells + _MARGINS - 4 - (10 + 8 + 17 + 11 + 4 * 2))
+    rest = _rest(f.message, cells + _MARGINS - 4 - (10 + 8 + 17 + 11 + 4 * 2))
     rows = _labelled("", ((rest, ""),), cells) if rest else []
     if f.error:
         style = "err" if f.severity == "err" else "warn"
         for index, part in enumerate(wrap(f.error, max(cells - 9, 20))):
             rows.append((("error    " if index == 0 else " " * 9, style), (part, "")))
     if f.severity == "err" and f.suggestions != ("open",):
-        rows += _labelled("try", tries(f, moment), cells)
+        rows += _labelled("try", suggestion_line(f, ctx), cells)
     return rows
 
 
-def _opened(row: FindingRow, moment: Moment, cells: int) -> Sequence[Line]:
+def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """In a narrow pane: the rest of the sentence and the error. More findings in sight tell more than keys, which
     the footer has too."""
     f = row.finding
     room = cells + _MARGINS_OPENED - 4
     with_since = room - (10 + 17 + 11 + 3 * 2)
-    rest = _rest(f.sentence, max(8, with_since if with_since >= _WHAT else room - (10 + 17 + 2 * 2)))
+    rest = _rest(f.message, max(8, with_since if with_since >= _WHAT else room - (10 + 17 + 2 * 2)))
     return [((part, ""),) for text in (rest, f.error) for part in wrap(text, max(cells, 20))]
 
 
-def _rest(sentence: str, beside: int) -> str:
+def _rest(message: str, column_width: int) -> str:
     """The rest of a sentence that the column cuts off; empty where it shows all."""
-    text = clean(sentence)
-    return "" if width(text) <= beside else text[len(words_within(text, beside - 1)) :].lstrip()
+    text = clean(message)
+    return "" if width(text) <= column_width else text[len(words_within(text, column_width - 1)) :].lstrip()
 
 
 def _labelled(label: str, row: Line, cells: int) -> list[Line]:
@@ -100,7 +100,7 @@ def _labelled(label: str, row: Line, cells: int) -> list[Line]:
     ]
 
 
-def tries(finding: Finding, moment: Moment) -> Line:
+def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
     """``l logs   enter tasks   docker service rollback shop_worker``: keys that help, and lines to type."""
     opens = {Kind.SERVICE: "tasks", Kind.NODE: "tasks", Kind.NETWORK: "endpoints"}.get(finding.kind, "describe")
     keys = {
@@ -115,8 +115,8 @@ def tries(finding: Finding, moment: Moment) -> Line:
         if out and (name in keys or name == "rollback"):
             out.append(("   ", ""))
         if name in keys:
-            key, word = keys[name]
-            out += [(moment.hint(key), "strong bold"), (f" {word}", "muted")]
+            key, label = keys[name]
+            out += [(ctx.hint(key), "strong bold"), (f" {label}", "muted")]
         elif name == "rollback":
             out += [
                 (command_line("docker service rollback", finding.name), ""),
@@ -125,31 +125,31 @@ def tries(finding: Finding, moment: Moment) -> Line:
     return tuple(out)
 
 
-def _detail(row: FindingRow, moment: Moment, cells: int) -> Detail:
+def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
     """The detail of the object it is about."""
-    snapshot, key = moment.snapshot, row.finding.key
+    snapshot, key = ctx.snapshot, row.finding.key
     service: Service | None = snapshot.services.get(key.id)
     if service is not None:
-        return service_detail(service, moment, cells)
+        return service_detail(service, ctx, cells)
     if key.id in snapshot.nodes:
-        return node_detail(snapshot.nodes[key.id], moment, cells)
+        return node_detail(snapshot.nodes[key.id], ctx, cells)
     if key.id in snapshot.networks:
-        return network_detail(snapshot.networks[key.id], moment, cells)
+        return network_detail(snapshot.networks[key.id], ctx, cells)
     if key.id in snapshot.containers:
-        return container_detail(snapshot.containers[key.id], moment, cells)
+        return container_detail(snapshot.containers[key.id], ctx, cells)
     f = row.finding
-    return Detail(f.name, tuple(((part, ""),) for part in wrap(f"{f.sentence}\n{f.error}".strip(), max(cells, 20))))
+    return Detail(f.name, tuple(((part, ""),) for part in wrap(f"{f.message}\n{f.error}".strip(), max(cells, 20))))
 
 
-def _little_known(moment: Moment) -> tuple[str, str] | None:
+def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
     """Text while tasks are still to be read, and for a worker: it cannot tell how the other nodes are."""
-    snapshot = moment.snapshot
-    due = (snapshot.services[id] for id in unread(snapshot))
+    snapshot = ctx.snapshot
+    pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))
     if any(
-        (one.replicas or one.desired)
-        and not one.is_job
-        and (one.running < one.desired or len(snapshot.services) <= MOST)
-        for one in due
+        (service.replicas or service.desired)
+        and not service.is_job
+        and (service.running < service.desired or len(snapshot.services) <= MAX_SERVICES)
+        for service in pending
     ):
         return "Checking…", "The tasks of the services are being read."
     if not snapshot.in_swarm or snapshot.is_manager:
@@ -170,8 +170,8 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
             "state",
             "",
             10,
-            lambda r, m: judged(r.finding.word),
-            lambda r, m: r.place,
+            lambda r, m: health_state(r.finding.word),
+            lambda r, m: r.position,
             keep=True,
         ),
         Column("kind", "", 8, lambda r, m: ((r.finding.kind.value, "muted"),), drop=1),
@@ -181,17 +181,17 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     ),
     order=("state",),
     under=_under,
-    opened=_opened,
+    expanded=_expanded,
     follows=True,
     filters={
         "state": lambda r, m: r.finding.word,
         "kind": lambda r, m: r.finding.kind.value,
         "name": lambda r, m: r.finding.name,
     },
-    haystack=lambda r, m: f"{r.finding.word}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.sentence}",
+    haystack=lambda r, m: f"{r.finding.word}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.message}",
     fault=lambda r, m: r.finding.severity in ("err", "warn"),
     detail=_detail,
     empty=("All is well.", "Nothing needs attention."),
-    empty_here=_little_known,
+    empty_override=_empty_text,
     needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
 )

@@ -10,46 +10,46 @@ from backends.quoting import command_line
 from backends.state.drivers import readable
 from backends.state.health import quorum
 from backends.state.wording import listing
-from tui.details.blocks import Block, beside, text_cells
+from tui.details.blocks import Block, side_by_side, text_cells
 from tui.details.sheet import Sheet, labelled, spaced
-from tui.details.warnings import Unusual, unusual
+from tui.details.warnings import UnusualSetting, unusual_settings
 from tui.look.symbols import state, sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import duration, number, plural, size
 from tui.text.fit import fit, width, wrap_line
 from tui.text.span import BLANK, Line, line
 
 #: From these widths on facts stand in three and two columns.
-THREE, TWO = 150, 100
+THREE_COLUMN_WIDTH, TWO_COLUMN_WIDTH = 150, 100
 
 
-def info_title(moment: Moment) -> str:
+def info_title(ctx: RenderContext) -> str:
     """Name of the engine that the page describes."""
-    engine = moment.snapshot.engine
+    engine = ctx.snapshot.engine
     return engine.name if engine is not None and engine.name else "this engine"
 
 
-def info(moment: Moment, cells: int) -> tuple[Line, ...]:
+def info(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     """The whole page at a width; it may be longer than the screen."""
-    engine = moment.snapshot.engine
+    engine = ctx.snapshot.engine
     if engine is None:
         return (BLANK, line("  ", ("No engine has answered yet.", "strong bold")))
-    out = [*_unusual(unusual(engine), cells), BLANK]
-    columns = 3 if cells >= THREE else 2 if cells >= TWO else 1
+    out = [*_unusual(unusual_settings(engine), cells), BLANK]
+    columns = 3 if cells >= THREE_COLUMN_WIDTH else 2 if cells >= TWO_COLUMN_WIDTH else 1
     widths = _widths(cells, columns)
     room = [text_cells(w) for w in widths]
     if columns == 3:
-        blocks = [_engine(moment, engine, room[0]), _swarm(moment, engine, room[1]), _others(moment, room[2])]
+        blocks = [_engine(ctx, engine, room[0]), _swarm(ctx, engine, room[1]), _node_differences(ctx, room[2])]
         out += _side(blocks, widths)
     elif columns == 2:
-        blocks = [_engine(moment, engine, room[0]), _swarm(moment, engine, room[1])]
+        blocks = [_engine(ctx, engine, room[0]), _swarm(ctx, engine, room[1])]
         out += _side(blocks, widths)
-        out += _side([_others(moment, text_cells(cells))], (cells,))
+        out += _side([_node_differences(ctx, text_cells(cells))], (cells,))
     else:
         for make in (_engine, _swarm):
-            out += _side([make(moment, engine, room[0])], widths)
+            out += _side([make(ctx, engine, room[0])], widths)
             out.append(BLANK)
-        out += _side([_others(moment, room[0])], widths)
+        out += _side([_node_differences(ctx, room[0])], widths)
     return tuple(out)
 
 
@@ -61,32 +61,37 @@ def _widths(cells: int, columns: int) -> tuple[int, ...]:
 
 
 def _side(blocks: Sequence[Block], widths: Sequence[int]) -> list[Line]:
-    return beside(blocks, widths, max(len(b.rows) for b in blocks) + 1)
+    return side_by_side(blocks, widths, max(len(b.rows) for b in blocks) + 1)
 
 
-def _unusual(found: Sequence[Unusual], cells: int) -> list[Line]:
-    grave = [u for u in found if u.grave]
+def _unusual(settings: Sequence[UnusualSetting], cells: int) -> list[Line]:
+    serious = [u for u in settings if u.serious]
     rows: list[Line] = []
-    if grave:
-        rows.append(line("  ", (f"{sym('look')} {plural(len(grave), 'warning')}", "warn bold")))
+    if serious:
+        rows.append(line("  ", (f"{sym('look')} {plural(len(serious), 'warning')}", "warn bold")))
     else:
-        rows.append(line("  ", (sym("check"), "ok"), " Nothing unusual." if not found else " No warnings."))
-    names = min(max((width(u.what) for u in found), default=0), max(20, cells // 3))
-    for one in found:
-        end = line(("to fix it  ", "muted"), one.end) if one.end else BLANK
-        beside_it = cells >= TWO
-        room = max(cells - names - 10 if beside_it else cells - 8, 20)
-        said = wrap_line(spaced((one.means, "muted"), end), room)
-        if len(said) > 1:
-            said = [*wrap_line(((one.means, "muted"),), room), *(wrap_line(end, room, indent=11) if end else ())]
-        head = wrap_line(line((one.what, "" if one.grave else "muted")), names if beside_it else max(cells - 6, 20))
-        if not beside_it:
+        rows.append(line("  ", (sym("check"), "ok"), " Nothing unusual." if not settings else " No warnings."))
+    names = min(max((width(u.what) for u in settings), default=0), max(20, cells // 3))
+    for setting in settings:
+        fix = line(("to fix it  ", "muted"), setting.fix) if setting.fix else BLANK
+        inline = cells >= TWO_COLUMN_WIDTH
+        room = max(cells - names - 10 if inline else cells - 8, 20)
+        explanation = wrap_line(spaced((setting.explanation, "muted"), fix), room)
+        if len(explanation) > 1:
+            explanation = [
+                *wrap_line(((setting.explanation, "muted"),), room),
+                *(wrap_line(fix, room, indent=11) if fix else ()),
+            ]
+        head = wrap_line(
+            line((setting.what, "" if setting.serious else "muted")), names if inline else max(cells - 6, 20)
+        )
+        if not inline:
             rows += [(("    ", ""), *part) for part in head]
-            rows += [(("      ", ""), *part) for part in said if part]
+            rows += [(("      ", ""), *part) for part in explanation if part]
             continue
-        for index in range(max(len(head), len(said))):
+        for index in range(max(len(head), len(explanation))):
             left = head[index] if index < len(head) else BLANK
-            right = said[index] if index < len(said) else BLANK
+            right = explanation[index] if index < len(explanation) else BLANK
             rows.append((("    ", ""), *fit(left, names), ("    ", ""), *right))
     return rows
 
@@ -95,8 +100,8 @@ def _on(flag: bool) -> str:
     return "on" if flag else "off"
 
 
-def _engine(moment: Moment, e: EngineInfo, cells: int) -> Block:
-    s = Sheet(moment, cells, label=13)
+def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
+    s = Sheet(ctx, cells, label=13)
     down = f", down to {e.min_api_version}" if e.min_api_version else ""
     s.fact("version", f"{e.version or 'unknown'}, API {e.api_version or '?'}{down}")
     s.fact("name", e.name)
@@ -121,8 +126,8 @@ def _engine(moment: Moment, e: EngineInfo, cells: int) -> Block:
     s.head("Storage and logs")
     s.fact("driver", e.storage_driver)
     s.fact("volumes", ", ".join(e.volume_plugins))
-    words = "readable" if readable(e.logging_driver, None, e.version) else "unreadable for docker logs"
-    s.fact("logs", spaced(e.logging_driver, (words if e.logging_driver else "", "muted")))
+    readability = "readable" if readable(e.logging_driver, None, e.version) else "unreadable for docker logs"
+    s.fact("logs", spaced(e.logging_driver, (readability if e.logging_driver else "", "muted")))
     s.fact("log drivers", ", ".join(e.log_plugins))
     by = f", by {e.cgroup_driver}" if e.cgroup_driver else ""
     s.fact("cgroups", f"v{e.cgroup_version}{by}" if e.cgroup_version else e.cgroup_driver)
@@ -144,15 +149,15 @@ def _security(text: str) -> str:
     return f"{name} ({rest})" if rest else name
 
 
-def _swarm(moment: Moment, e: EngineInfo, cells: int) -> Block:
-    s = Sheet(moment, cells, label=13)
-    m, snapshot = e.swarm, moment.snapshot
+def _swarm(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
+    s = Sheet(ctx, cells, label=13)
+    m, snapshot = e.swarm, ctx.snapshot
     if m.state in ("", "inactive"):
         s.fact("state", state("none", "not in a swarm"))
         s.fact("start one", command_line("docker swarm init --advertise-addr", m.node_addr or "ADDRESS"))
         s.fact("join one", "docker swarm join --token TOKEN MANAGER:2377")
     else:
-        _membership(s, moment, e)
+        _membership(s, ctx, e)
     swarm = snapshot.swarm
     s.head("Address pools")
     if swarm is not None:
@@ -160,8 +165,8 @@ def _swarm(moment: Moment, e: EngineInfo, cells: int) -> Block:
         pools = " ".join(swarm.default_pools) or "10.0.0.0/8"
         s.fact("pool", spaced(f"{pools} in /{swarm.subnet_size}", (f"{used} used", "muted")))
     local = [f"{base} in /{bits}" for base, bits in e.default_address_pools]
-    mine = sum(1 for n in snapshot.networks.values() if not n.is_swarm and n.subnets)
-    s.fact("local", spaced(", ".join(local) or "the engine's own pools", (f"{mine} used on this node", "muted")))
+    local_count = sum(1 for n in snapshot.networks.values() if not n.is_swarm and n.subnets)
+    s.fact("local", spaced(", ".join(local) or "the engine's own pools", (f"{local_count} used on this node", "muted")))
     if swarm is not None:
         s.head("Orchestration")
         s.fact("keeps", f"{plural(swarm.task_history, 'past task')} per slot")
@@ -173,7 +178,7 @@ def _swarm(moment: Moment, e: EngineInfo, cells: int) -> Block:
             "autolock",
             spaced(_on(swarm.autolock), ("managers need a key on restart" if swarm.autolock else "", "muted")),
         )
-        left = swarm.ca_expires - moment.now if swarm.ca_expires is not None else None
+        left = swarm.ca_expires - ctx.now if swarm.ca_expires is not None else None
         ends = "unknown" if left is None else f"in {duration(left)}" if left > 0 else "expired"
         nodes = f"node certificates {duration(swarm.cert_expiry)}" if swarm.cert_expiry else ""
         s.fact("CA expires", spaced(ends, (nodes, "muted")))
@@ -191,14 +196,14 @@ def _swarm(moment: Moment, e: EngineInfo, cells: int) -> Block:
     return Block("Swarm", s.lines)
 
 
-def _membership(s: Sheet, moment: Moment, e: EngineInfo) -> None:
-    m, snapshot = e.swarm, moment.snapshot
+def _membership(s: Sheet, ctx: RenderContext, e: EngineInfo) -> None:
+    m, snapshot = e.swarm, ctx.snapshot
     q = quorum(snapshot)
     node = snapshot.nodes.get(m.node_id)
-    word = {"active": "ready", "pending": "waiting", "locked": "locked", "error": "failed"}.get(m.state, "unknown")
+    status = {"active": "ready", "pending": "waiting", "locked": "locked", "error": "failed"}.get(m.state, "unknown")
     leads = line(", ", (sym("leader"), "accent"), " leader") if node is not None and node.is_leader else ""
-    s.fact("state", state(word, m.state), leads, ", manager" if m.control_available else ", worker")
-    s.words(m.error, "err", indent=13)
+    s.fact("state", state(status, m.state), leads, ", manager" if m.control_available else ", worker")
+    s.verbatim(m.error, "err", indent=13)
     s.fact("node id", m.node_id)
     s.fact("cluster id", m.cluster_id)
     if q.managers:
@@ -237,10 +242,10 @@ _COMPARED: tuple[tuple[str, _Read], ...] = (
 )
 
 
-def _others(moment: Moment, cells: int) -> Block:
+def _node_differences(ctx: RenderContext, cells: int) -> Block:
     """Differences between the nodes, as reported by the managers, and their consequences."""
-    nodes = sorted(moment.snapshot.nodes.values(), key=lambda n: n.name)
-    s = Sheet(moment, cells, label=13)
+    nodes = sorted(ctx.snapshot.nodes.values(), key=lambda n: n.name)
+    s = Sheet(ctx, cells, label=13)
     if len(nodes) < 2:
         s.text(("Only one node: nothing to compare.", "muted") if nodes else ("Only managers know the nodes.", "muted"))
         return Block("Differences between nodes", s.lines)
@@ -253,20 +258,20 @@ def _others(moment: Moment, cells: int) -> Block:
         if len(counts) < 2:
             same += [name] if counts else []
             continue
-        most, count = counts[0]
+        majority, count = counts[0]
         others = [(value, [n for n, v in values.items() if v == value]) for value, _ in counts[1:]]
         if name == "version":
             versions = others
-        said = [
-            line((value, "warn" if name == "version" else ""), ("  " + listing(who, most=2), "muted"))
+        outliers = [
+            line((value, "warn" if name == "version" else ""), ("  " + listing(who, max_items=2), "muted"))
             for value, who in others[:3]
         ]
-        for index, row in enumerate(said):
+        for index, row in enumerate(outliers):
             first = index == 0
             rows.append(
                 (
                     ((name if first else "", "muted"),),
-                    line(most if first else "", (f", {count}" if first else "", "muted")),
+                    line(majority if first else "", (f", {count}" if first else "", "muted")),
                     row,
                 )
             )
@@ -279,15 +284,15 @@ def _others(moment: Moment, cells: int) -> Block:
     if versions:
         s.head("Consequences")
         for value, who in versions[:3]:
-            runs = f"{listing(who, most=4)} {'runs' if len(who) == 1 else 'run'} {value}: "
+            runs = f"{listing(who, max_items=4)} {'runs' if len(who) == 1 else 'run'} {value}: "
             s.text((f"{sym('look')} ", "warn"), runs, "features of newer engines are silently ignored there.", hang=2)
     if same:
         s.head("Same on all nodes")
         s.text((", ".join(same), "muted"))
-    asked = set(moment.snapshot.engines) | {moment.snapshot.node_id}
-    silent = [n.name for n in nodes if n.id not in asked]
-    if silent:
+    connected = set(ctx.snapshot.engines) | {ctx.snapshot.node_id}
+    unconnected = [n.name for n in nodes if n.id not in connected]
+    if unconnected:
         s.head("Not asked")
-        s.text((listing(silent, most=6), "muted"))
+        s.text((listing(unconnected, max_items=6), "muted"))
         s.text(("Known from the managers only, not from their own engines.", "muted"))
     return Block("Differences between nodes", s.lines, plural(len(nodes), "node"))

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 
 from backends.model import Container, Key, Kind, Service, Task
 from backends.model.load import Load, NodeLoad
-from backends.state.load import load_of, remembered_as, replicas
+from backends.state.load import history_key, load_of, replicas
 from backends.state.relations import relations
 from backends.watcher.history import STEP
-from tui.details.phrases import amounts
 from tui.details.sheet import Sheet, one_row, spaced
+from tui.details.spec_text import format_resources
 from tui.look.symbols import histogram, sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import plural, size, span
 from tui.text.span import Line, line
 
@@ -21,7 +21,7 @@ HIDDEN = "/proc there is mounted with hidepid, and only root sees them"
 #: Cells of a graph beside its figures, at most, and of those of replicas.
 _GRAPH, _SMALL = 60, 12
 #: A replica is the odd one out with so many times the CPU of the middle one, and so many percent above it.
-_ODD, _ABOVE = 3.0, 5.0
+_OUTLIER_FACTOR, _OUTLIER_MARGIN = 3.0, 5.0
 #: Replicas that are shown side by side, the busiest first.
 _REPLICAS = 12
 
@@ -46,15 +46,15 @@ def rate(value: float) -> str:
 
 def cpu_line(load: Load) -> Line:
     """``▲ 98 %``: the sign where it nears its limit, or had to wait for it."""
-    return marked(_least(load) + percent(load.cpu), load.cpu_short, load.cpu < 0.05)
+    return metric_line(_partial_prefix(load) + percent(load.cpu), load.cpu_pressure, load.cpu < 0.05)
 
 
 def memory_line(load: Load) -> Line:
     """``▲ 262 MiB``: the sign where it nears its limit."""
-    return marked(_least(load) + size(load.memory), load.memory_short)
+    return metric_line(_partial_prefix(load) + size(load.memory), load.memory_pressure)
 
 
-def _least(load: Load) -> str:
+def _partial_prefix(load: Load) -> str:
     return "≥ " if load.partial else ""
 
 
@@ -63,67 +63,67 @@ def rate_line(value: float) -> Line:
     return ((rate(value), "muted" if value < 1 else ""),)
 
 
-def marked(text: str, short: bool, quiet: bool = False) -> Line:
+def metric_line(text: str, near_limit: bool, quiet: bool = False) -> Line:
     """A figure, with a sign where it is short of room."""
-    return ((f"{sym('look')} ", "warn"), (text, "warn bold")) if short else ((text, "muted" if quiet else ""),)
+    return ((f"{sym('look')} ", "warn"), (text, "warn bold")) if near_limit else ((text, "muted" if quiet else ""),)
 
 
 def load_block(sheet: Sheet, key: Key) -> None:
     """The load of an object now and in the last minutes; nothing where it is not read. Of a node its disk, too."""
-    moment = sheet.moment
-    load, node = load_of(moment.snapshot, key), _node(moment, key)
+    ctx = sheet.ctx
+    load, node = load_of(ctx.snapshot, key), _node(ctx, key)
     if load is None:
         if key.kind is Kind.NODE and node is not None:
             sheet.head("Load", f"not read: {node.problem}" if node.problem else "not known")
             sheet.text("" if node.problem else ("It takes Python or awk on the node.", "muted"))
         return
-    past = moment.history(remembered_as(moment.snapshot, key))
+    past = ctx.history(history_key(ctx.snapshot, key))
     shown = f"last {span(STEP * len(past))}, " if len(past) > 1 else ""
-    sheet.head("Load", shown + reading(node) if node is not None else "")
+    sheet.head("Load", shown + sampling_summary(node) if node is not None else "")
     of = f" of {percent(load.cpu_limit)}" if load.cpu_limit else ""
-    waited = f"waits for its limit {percent(100 * load.throttled)} of the time" if load.throttled >= 0.01 else ""
+    throttled = f"waits for its limit {percent(100 * load.throttled)} of the time" if load.throttled >= 0.01 else ""
     _series(sheet, "cpu", [one.cpu for one in past], line(*cpu_line(load), of), load.cpu_limit or 100.0)
-    sheet.fact("", (waited, "warn"))
+    sheet.fact("", (throttled, "warn"))
     of = f" of {size(load.memory_limit)}" if load.memory_limit else ""
     killed = f"{plural(load.killed, 'process', 'processes')} killed for memory" if load.killed else ""
     _series(sheet, "memory", [one.memory for one in past], line(*memory_line(load), of), load.memory_limit)
     sheet.fact("", (killed, "err"))
-    service = _service(moment, key)
+    service = _service(ctx, key)
     if service is not None:
-        sheet.fact("reserves", amounts(service.resources.reserve_cpu, service.resources.reserve_memory))
+        sheet.fact("reserves", format_resources(service.resources.reserve_cpu, service.resources.reserve_memory))
     if node is not None and node.hidden:
         sheet.fact("network", (f"hidden: {HIDDEN}", "muted"))
     if key.kind is Kind.NODE and node is not None and node.disk:
-        sheet.fact("disk", line(*marked(size(node.disk_free), node.disk_short), f" of {size(node.disk)} free"))
-    for name, way in (("net in", "received"), ("net out", "sent"), ("disk read", "read"), ("written", "written")):
+        sheet.fact("disk", line(*metric_line(size(node.disk_free), node.disk_pressure), f" of {size(node.disk)} free"))
+    for name, metric in (("net in", "received"), ("net out", "sent"), ("disk read", "read"), ("written", "written")):
         # Of a node only CPU and memory are remembered.
-        values = [getattr(one, way) for one in past] if key.kind is not Kind.NODE else ()
-        if getattr(load, way) >= 0:
-            _series(sheet, name, values, rate_line(getattr(load, way)))
+        values = [getattr(one, metric) for one in past] if key.kind is not Kind.NODE else ()
+        if getattr(load, metric) >= 0:
+            _series(sheet, name, values, rate_line(getattr(load, metric)))
 
 
-def _series(sheet: Sheet, name: str, values: Sequence[float], said: Line, top: float = 0.0) -> None:
+def _series(sheet: Sheet, name: str, values: Sequence[float], current: Line, top: float = 0.0) -> None:
     room = min(_GRAPH, sheet.cells - sheet.label - 24)
-    many = -(-len(values) // max(1, room)) or 1  # so many steps share a bar, which is the highest of them
-    values = [max(values[max(0, end - many) : end]) for end in range(len(values), 0, -many)][::-1]
+    per_bar = -(-len(values) // max(1, room)) or 1  # so many steps share a bar, which is the highest of them
+    values = [max(values[max(0, end - per_bar) : end]) for end in range(len(values), 0, -per_bar)][::-1]
     graph = histogram(values, room, top=max(top, max(values, default=0))) if len(values) > 1 and room > 4 else ()
-    sheet.fact(name, line(*graph[0], "  ") if graph else "", said)
+    sheet.fact(name, line(*graph[0], "  ") if graph else "", current)
 
 
-def _node(moment: Moment, key: Key) -> NodeLoad | None:
-    snapshot = moment.snapshot
-    found: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
-    return snapshot.load.get(key.id if found is None else found.node_id)
+def _node(ctx: RenderContext, key: Key) -> NodeLoad | None:
+    snapshot = ctx.snapshot
+    workload: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
+    return snapshot.load.get(key.id if workload is None else workload.node_id)
 
 
-def _service(moment: Moment, key: Key) -> Service | None:
+def _service(ctx: RenderContext, key: Key) -> Service | None:
     """The service that a container or task runs for: it says what was reserved."""
-    snapshot = moment.snapshot
-    found: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
-    return snapshot.services.get(found.service_id) if found is not None else None
+    snapshot = ctx.snapshot
+    workload: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
+    return snapshot.services.get(workload.service_id) if workload is not None else None
 
 
-def reading(node: NodeLoad) -> str:
+def sampling_summary(node: NodeLoad) -> str:
     """``every 2s, takes 0.4 % of a core``, with what reads it where that is not the usual program."""
     by = {"awk": " by awk", "docker": " by docker's stats"}.get(node.by, "")
     return f"every {span(node.every)}{by}, takes {percent(node.cost)} of a core"
@@ -133,39 +133,39 @@ def replicas_block(sheet: Sheet, key: Key) -> None:
     """The replicas of a service side by side, of many the busiest; the odd one out is marked."""
     from tui.details.container import container_name
 
-    moment = sheet.moment
-    found = sorted(replicas(moment.snapshot, key), key=lambda one: -one[1].cpu)
-    if not found:
+    ctx = sheet.ctx
+    loads = sorted(replicas(ctx.snapshot, key), key=lambda one: -one[1].cpu)
+    if not loads:
         return
     from statistics import median
 
-    middle, known = median(load.cpu for _, load in found), relations(moment.snapshot)
+    median_cpu, related = median(load.cpu for _, load in loads), relations(ctx.snapshot)
     named = [
-        (known.task_name(one) if isinstance(one, Task) else container_name(one, moment.snapshot), one, load)
-        for one, load in (found if sheet.full else found[:_REPLICAS])
+        (related.task_name(one) if isinstance(one, Task) else container_name(one, ctx.snapshot), one, load)
+        for one, load in (loads if sheet.full else loads[:_REPLICAS])
     ]
     named.sort(key=lambda one: (len(one[0]), one[0]))
-    pasts = [
-        [past.cpu for past in moment.history(remembered_as(moment.snapshot, one.key))][-_SMALL:] for _, one, _ in named
+    histories = [
+        [past.cpu for past in ctx.history(history_key(ctx.snapshot, one.key))][-_SMALL:] for _, one, _ in named
     ]
-    top = max((value for past in pasts for value in past), default=0.0)
+    top = max((value for past in histories for value in past), default=0.0)
     rows: list[tuple[Line | str, ...]] = []
-    for (name, _, load), past in zip(named, pasts, strict=True):
-        odd = len(found) > 2 and load.cpu > middle * _ODD and load.cpu > middle + _ABOVE
+    for (name, _, load), past in zip(named, histories, strict=True):
+        outlier = len(loads) > 2 and load.cpu > median_cpu * _OUTLIER_FACTOR and load.cpu > median_cpu + _OUTLIER_MARGIN
         graph = histogram(past, _SMALL, top=top)[0]
-        cpu = marked(percent(load.cpu), True) if odd else cpu_line(load)
+        cpu = metric_line(percent(load.cpu), True) if outlier else cpu_line(load)
         rows.append((name.rpartition(".")[2], graph, cpu, memory_line(load), rate_line(load.network)))
     sheet.grid(("Load", "last 1m", "cpu", "memory", "network"), rows, aligns="llrrr", cuts="m")
-    sheet.more(len(found) - len(rows))
+    sheet.more(len(loads) - len(rows))
 
 
-def load_row(moment: Moment, key: Key, cells: int) -> Line:
+def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
     """The load on one row, for small panes; empty where it is not read."""
-    load = load_of(moment.snapshot, key)
+    load = load_of(ctx.snapshot, key)
     if load is None:
         return ()
-    past = moment.history(remembered_as(moment.snapshot, key))
-    node = moment.snapshot.load.get(key.id)
+    past = ctx.history(history_key(ctx.snapshot, key))
+    node = ctx.snapshot.load.get(key.id)
     cpu = [one.cpu for one in past]
     graph = (*histogram(cpu, 8, top=max(load.cpu_limit or 100.0, *cpu))[0], (" ", "")) if past else ()
     of = f" of {size(load.memory_limit)}" if load.memory_limit else ""

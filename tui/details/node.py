@@ -10,13 +10,13 @@ from backends.state.relations import relations
 from backends.state.severity import rank
 from backends.state.wording import listing
 from tui.details.errors import error_block
-from tui.details.events import clock_apart
+from tui.details.events import format_clock_skew
 from tui.details.load import load_block, load_row
 from tui.details.machines.reach import reach_block, reached_line
 from tui.details.sheet import Sheet, labelled, one_row, spaced
 from tui.details.task import task_state
-from tui.look.symbols import gauge, judged, sym
-from tui.tables.spec import Detail, Moment
+from tui.look.symbols import gauge, health_state, sym
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import age, ago, duration, size
 from tui.text.span import Line, line
 
@@ -24,12 +24,12 @@ from tui.text.span import Line, line
 _TASKS = 12
 
 
-def node_state_line(node: Node, moment: Moment) -> Line:
+def node_state_line(node: Node, ctx: RenderContext) -> Line:
     """``● ready``, ``✗ down 6m``: its state as the managers see it, without its availability."""
     h = node_health(node)
-    word = "ready" if h.word in ("drained", "paused") else h.word
-    since = f" {age(node.updated, moment.now)}" if word == "down" and node.updated is not None else ""
-    return judged(word, word + since)
+    status = "ready" if h.word in ("drained", "paused") else h.word
+    since = f" {age(node.updated, ctx.now)}" if status == "down" and node.updated is not None else ""
+    return health_state(status, status + since)
 
 
 def availability_line(node: Node) -> Line:
@@ -58,18 +58,18 @@ def tasks_known(snapshot: Snapshot) -> bool:
     return Kind.TASK in snapshot.listed
 
 
-def node_detail(node: Node, moment: Moment, cells: int, *, full: bool = False) -> Detail:
+def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """The description of a node at a width; ``full`` for its own page."""
-    sheet = Sheet(moment, cells, full=full)
+    sheet = Sheet(ctx, cells, full=full)
     h = node_health(node)
-    since = f", for {duration(moment.now - node.created)}" if node.created is not None and h.word == "ready" else ""
-    sheet.fact("state", node_state_line(node, moment), f", {_takes(node)}", since)
+    since = f", for {duration(ctx.now - node.created)}" if node.created is not None and h.word == "ready" else ""
+    sheet.fact("state", node_state_line(node, ctx), f", {_availability_text(node)}", since)
     sheet.fact("", h.reason if h.word not in ("ready", "drained", "paused") else "")
     sheet.fact("role", _role(node))
     sheet.fact("address", spaced(node.address, _raft_address(node)))
-    engine = moment.snapshot.engines.get(node.id)
-    if engine is None and node.id == moment.snapshot.node_id:
-        engine = moment.snapshot.engine
+    engine = ctx.snapshot.engines.get(node.id)
+    if engine is None and node.id == ctx.snapshot.node_id:
+        engine = ctx.snapshot.engine
     api = f", API {engine.api_version}" if engine and engine.api_version else ""
     containerd = f", containerd {engine.containerd}" if engine and engine.containerd else ""
     sheet.fact("engine", (node.engine_version or "unknown") + api + containerd)
@@ -77,29 +77,29 @@ def node_detail(node: Node, moment: Moment, cells: int, *, full: bool = False) -
     system = f"{engine.os}, " if engine and engine.os else ""
     sheet.fact("system", f"{system}{node.os or '?'}/{node.architecture or '?'}{kernel}")
     sheet.fact("size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}" if node.memory else "unknown")
-    sheet.fact("clock", _clock(node, moment))
+    sheet.fact("clock", _clock(node, ctx))
     if full:
         sheet.fact("id", node.id)
-        sheet.fact("joined", ago(node.created, moment.now))
+        sheet.fact("joined", ago(node.created, ctx.now))
     reach_block(sheet, node)
     load_block(sheet, node.key)
     _labels(sheet, node)
     _tasks(sheet, node)
-    _room(sheet, node)
+    _reservations(sheet, node)
     _plugins(sheet, node)
     command = command_line("docker node inspect --pretty", node.name)
     sheet.command(command)
-    return Detail(node.name, sheet.lines, _compact(node, moment, cells), command)
+    return Detail(node.name, sheet.lines, _compact(node, ctx, cells), command)
 
 
-def _clock(node: Node, moment: Moment) -> Line:
+def _clock(node: Node, ctx: RenderContext) -> Line:
     """``37 s ahead; its events are put in order by that``; empty where it is right or not known."""
-    clock = moment.snapshot.clocks.get(node.id)
-    apart = clock_apart(clock.counted) if clock is not None else ""
-    return line((apart, "warn"), "; its events are corrected by that") if apart else ()
+    clock = ctx.snapshot.clocks.get(node.id)
+    skew = format_clock_skew(clock.significant) if clock is not None else ""
+    return line((skew, "warn"), "; its events are corrected by that") if skew else ()
 
 
-def _takes(node: Node) -> str:
+def _availability_text(node: Node) -> str:
     return {"active": "active", "drain": "drained: takes no tasks", "pause": "paused: takes no new tasks"}.get(
         node.availability, node.availability
     )
@@ -129,46 +129,46 @@ def _labels(sheet: Sheet, node: Node) -> None:
 
 
 def _tasks(sheet: Sheet, node: Node) -> None:
-    moment = sheet.moment
-    known = relations(moment.snapshot)
-    if not tasks_known(moment.snapshot):
+    ctx = sheet.ctx
+    related = relations(ctx.snapshot)
+    if not tasks_known(ctx.snapshot):
         sheet.head("Tasks", "not read yet")
         return
-    tasks = running_on(node.id, moment.snapshot)
-    failed = [t for t in known.tasks_on(node.id) if t.failed]
+    tasks = running_on(node.id, ctx.snapshot)
+    failed = [t for t in related.tasks_on(node.id) if t.failed]
     if not tasks:
         sheet.head("Tasks", "none")
     else:
-        ordered = sorted(tasks, key=lambda t: (rank(task_state(t, moment)), known.task_name(t)))
+        ordered = sorted(tasks, key=lambda t: (rank(task_state(t, ctx)), related.task_name(t)))
         shown = ordered if sheet.full else ordered[:_TASKS]
         rows = []
-        for task in sorted(shown, key=known.task_name):
-            word = task_state(task, moment)
-            symbol = judged(word)
-            rows.append((line(known.task_name(task)), symbol, ((age(task.since, moment.now), "muted"),)))
+        for task in sorted(shown, key=related.task_name):
+            status = task_state(task, ctx)
+            symbol = health_state(status)
+            rows.append((line(related.task_name(task)), symbol, ((age(task.since, ctx.now), "muted"),)))
         sheet.grid(("Tasks", "state", "age"), rows, aligns="llr", cuts="m")
         sheet.more(len(ordered) - len(shown))
     error_block(sheet, failed, on_node=True)
 
 
-def _room(sheet: Sheet, node: Node) -> None:
-    snapshot = sheet.moment.snapshot
+def _reservations(sheet: Sheet, node: Node) -> None:
+    snapshot = sheet.ctx.snapshot
     if not node.memory or not tasks_known(snapshot):
         return
     services = snapshot.services
-    held = [services[t.service_id].resources for t in running_on(node.id, snapshot) if t.service_id in services]
-    cpus, memory = sum(r.reserve_cpu for r in held), sum(r.reserve_memory for r in held)
+    resources = [services[t.service_id].resources for t in running_on(node.id, snapshot) if t.service_id in services]
+    cpus, memory = sum(r.reserve_cpu for r in resources), sum(r.reserve_memory for r in resources)
     if not cpus and not memory:
         sheet.head("Reservations", "none")
         return
     sheet.head("Reservations", "by tasks")
     bar = max(8, min(16, sheet.cells - 36))
-    for label, used, total, said in (
+    for label, used, total, text in (
         ("cpu", cpus, node.nano_cpus, f"{cpus / 1e9:g} of {node.nano_cpus / 1e9:g} reserved"),
         ("memory", memory, node.memory, f"{size(memory)} of {size(node.memory)}"),
     ):
         tone = "warn" if total and used / total >= 0.9 else ""
-        sheet.fact(label, gauge(used, total, bar, tone), f"  {said}")
+        sheet.fact(label, gauge(used, total, bar, tone), f"  {text}")
 
 
 def _plugins(sheet: Sheet, node: Node) -> None:
@@ -180,23 +180,23 @@ def _plugins(sheet: Sheet, node: Node) -> None:
         sheet.fact(kind.lower(), ", ".join(names))
 
 
-def _compact(node: Node, moment: Moment, cells: int) -> tuple[Line, ...]:
+def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     h = node_health(node)
-    tasks = running_on(node.id, moment.snapshot)
-    troubled = [t for t in tasks if task_state(t, moment) not in ("running", "complete")]
-    counts = str(len(tasks)) if tasks_known(moment.snapshot) else "not read yet"
+    tasks = running_on(node.id, ctx.snapshot)
+    troubled = [t for t in tasks if task_state(t, ctx) not in ("running", "complete")]
+    counts = str(len(tasks)) if tasks_known(ctx.snapshot) else "not read yet"
     trouble = f"{len(troubled)} not running" if troubled else ""
-    labels = listing([f"{k}={redacted_value(k, v)}" for k, v in sorted(node.labels.items())], most=5)
+    labels = listing([f"{k}={redacted_value(k, v)}" for k, v in sorted(node.labels.items())], max_items=5)
     rows = [
-        one_row("state", node_state_line(node, moment), f", {_takes(node)}", cells=cells),
+        one_row("state", node_state_line(node, ctx), f", {_availability_text(node)}", cells=cells),
         one_row("", h.reason, cells=cells) if h.severity in ("err", "warn") and h.reason else (),
-        load_row(moment, node.key, cells),
+        load_row(ctx, node.key, cells),
         one_row("role", _role(node), cells=cells),
         one_row("engine", spaced(node.engine_version, labelled("address", node.address)), cells=cells),
-        one_row("clock", clock, cells=cells) if (clock := _clock(node, moment)) else (),
+        one_row("clock", clock, cells=cells) if (clock := _clock(node, ctx)) else (),
         one_row("size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}" if node.memory else "", cells=cells),
         one_row("tasks", spaced(counts, (trouble, "warn")), cells=cells),
         one_row("labels", labels or ("none", "muted"), cells=cells),
-        one_row("reached", reached_line(node, moment), cells=cells),
+        one_row("reached", reached_line(node, ctx), cells=cells),
     ]
     return tuple(row for row in rows if row)[:6]

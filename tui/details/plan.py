@@ -6,76 +6,78 @@ import json
 from collections.abc import Sequence
 
 from backends.change.cli.secrets import redacted_body
-from backends.change.diagnostic import Severity, said
-from backends.change.node.drain import Drain, Moved
+from backends.change.diagnostic import Severity, format_diagnostic
+from backends.change.node.drain import DisplacedTasks, Drain
 from backends.change.node.quorum import QuorumChange, Votes
 from backends.change.plan import Plan
+from backends.change.plan_summary import ChangedValue, DeployAction, Effect, ServiceChange
 from backends.change.predict.effects import PredictedEffect
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.steps import ApiCall
-from backends.change.story import ChangedValue, Effect, Fate, ServiceFate
-from backends.state.wording import differing, image_change, listing, plural
-from tui.details.sheet import grid, hung
+from backends.state.wording import image_change, listing, plural, truncate_at_difference
+from tui.details.sheet import grid, hanging_rows
 from tui.look.symbols import sym
 from tui.text.fit import cut_line, line_width, wrap
 from tui.text.span import BLANK, Line, line
 
 #: Rows of moving services, and of changed values, that are shown at most.
-MOST = 8
+MAX_ROWS = 8
 #: Cells from the start of a word to its text.
-WORD = 12
+LABEL_WIDTH = 12
 #: Minimum width for tables with all of their columns.
-ROOMY = 90
+FULL_TABLE_WIDTH = 90
 
 
 def plan_rows(plan: Plan, cells: int) -> list[Line]:
     """All of it but what is typed and pressed."""
     return [
         BLANK,
-        *_sentences(plan, cells),
-        *_wrong(plan, cells),
-        *_known([text for text in plan.warned if text not in plan.footnotes], cells),
+        *_summary(plan, cells),
+        *_errors(plan, cells),
+        *_warnings([text for text in plan.all_warnings if text not in plan.footnotes], cells),
         *_notes(plan, cells),
         *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
         *_volumes(lost_volumes(plan.effects), cells),
         *_changes(plan.values, cells),
         *_services(plan.services, cells),
         *(_moves(plan.drain, cells) if plan.drain is not None else ()),
-        *_ways(plan, cells),
-        *_known(plan.footnotes, cells),
+        *_alternatives(plan, cells),
+        *_warnings(plan.footnotes, cells),
         BLANK,
         *(row for word, text in plan.facts for row in _fact(word, text, cells)),
-        *_fact("equals", plan.shown, cells),
+        *_fact("equals", plan.redacted_command, cells),
     ]
 
 
-def _sentences(plan: Plan, cells: int) -> list[Line]:
+def _summary(plan: Plan, cells: int) -> list[Line]:
     """The summary; changed values have rows of their own further down."""
     if plan.refusal is not None:
-        return hung((f"{sym('fail')} ", "err"), plan.refusal.sentence, cells, "strong bold", limit=3)
+        return hanging_rows((f"{sym('fail')} ", "err"), plan.refusal.message, cells, "strong bold", limit=3)
     # The quorum has a table of its own.
-    texts = [text for text in plan.main if plan.quorum is None or text != plan.quorum.sentence]
+    texts = [text for text in plan.main if plan.quorum is None or text != plan.quorum.message]
     return [((row, ""),) for text in texts for row in wrap(text, cells, limit=4)]
 
 
-def _wrong(plan: Plan, cells: int) -> list[Line]:
+def _errors(plan: Plan, cells: int) -> list[Line]:
     """Errors of the plan."""
     mark = (f"{sym('fail')} ", "err")
-    return [row for finding in plan.errors for row in hung(mark, said(finding), cells, "err", limit=3)]
+    return [
+        row for finding in plan.errors for row in hanging_rows(mark, format_diagnostic(finding), cells, "err", limit=3)
+    ]
 
 
 def _notes(plan: Plan, cells: int) -> list[Line]:
     """Notes that are no warnings."""
-    found = [said(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
-    return [((row, "muted"),) for text in found for row in wrap(text, cells, limit=2)]
+    notes = [format_diagnostic(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
+    return [((row, "muted"),) for text in notes for row in wrap(text, cells, limit=2)]
 
 
-def _known(texts: Sequence[str], cells: int) -> list[Line]:
+def _warnings(texts: Sequence[str], cells: int) -> list[Line]:
     out: list[Line] = [BLANK] if texts else []
     if len(texts) > 1:
         out.append(line((f"{sym('look')} ", "warn"), (f"{len(texts)} warnings", "strong bold")))
     mark = (f"{sym('look')} " if len(texts) == 1 else "- ", "warn")
-    return [*out, *(row for text in texts for row in hung(mark, text, cells, limit=3))]
+    return [*out, *(row for text in texts for row in hanging_rows(mark, text, cells, limit=3))]
 
 
 def section(title: str, right: str, cells: int) -> list[Line]:
@@ -87,12 +89,12 @@ def section(title: str, right: str, cells: int) -> list[Line]:
 
 
 def _quorum(change: QuorumChange, cells: int) -> list[Line]:
-    def row(word: str, votes: Votes) -> tuple[str | Line, ...]:
+    def row(label: str, votes: Votes) -> tuple[str | Line, ...]:
         marks = sym("ok") * min(votes.managers, 9)
-        spare = str(max(0, votes.spare)) if votes.held else f"{sym('fail')} no quorum"
-        tone = "" if votes.held else "err"
-        count = line((marks, "ok" if votes.held else "err"), f"  {votes.managers}")
-        return (word, count, str(votes.needed), ((spare, tone),))
+        spare = str(max(0, votes.spare)) if votes.has_quorum else f"{sym('fail')} no quorum"
+        tone = "" if votes.has_quorum else "err"
+        count = line((marks, "ok" if votes.has_quorum else "err"), f"  {votes.managers}")
+        return (label, count, str(votes.needed), ((spare, tone),))
 
     rows = [row("now", change.before), row("after", change.after)]
     return [BLANK, *grid(("", "MANAGERS", "NEEDED", "MAY FAIL"), rows, cells, "llll")]
@@ -101,13 +103,13 @@ def _quorum(change: QuorumChange, cells: int) -> list[Line]:
 _EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("moves some", "warn")}
 
 
-def _changes(found: Sequence[ChangedValue], cells: int) -> list[Line]:
+def _changes(values: Sequence[ChangedValue], cells: int) -> list[Line]:
     """Changed values, before and after, with their effect on tasks."""
-    if not found:
+    if not values:
         return []
-    rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in found[:MOST]]
-    out = section("Changes", plural(len(found), "value"), cells)
-    return [*out, *_value_grid(("VALUE", "FROM → TO", "TASKS"), rows, cells), *_more(len(found))]
+    rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in values[:MAX_ROWS]]
+    out = section("Changes", plural(len(values), "value"), cells)
+    return [*out, *_value_grid(("VALUE", "FROM → TO", "TASKS"), rows, cells), *_more(len(values))]
 
 
 #: The cells of a row, and a line of the whole width below it.
@@ -125,7 +127,7 @@ def _value_row(value: ChangedValue, indent: str, remark: Line, cells: int) -> _R
         return (f"{indent}{what}", text, remark), ""
     indent_below = f"{indent}  "
     if len(indent_below + text) > cells:
-        text = " → ".join(differing(before, after, (cells - len(indent_below) - 3) // 2))
+        text = " → ".join(truncate_at_difference(before, after, (cells - len(indent_below) - 3) // 2))
     return (f"{indent}{what}", "", remark), f"{indent_below}{text}"
 
 
@@ -143,91 +145,100 @@ def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
         return []
     rows: list[tuple[str | Line, ...]] = [
         (volume.name[:12] or "name unknown", mounted_at(volume), ((when_deleted(volume), "err"),))
-        for volume in volumes[:MOST]
+        for volume in volumes[:MAX_ROWS]
     ]
     out = section("Anonymous volumes", plural(len(volumes), "volume"), cells)
     return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr"), *_more(len(volumes))]
 
 
 #: Mark and tone of what happens to a service.
-_FATES = {Fate.REMOVED: ("-", "err"), Fate.CHANGED: ("±", "warn"), Fate.CREATED: ("+", "ok"), Fate.LEFT: (" ", "")}
+_FATES = {
+    DeployAction.REMOVED: ("-", "err"),
+    DeployAction.CHANGED: ("±", "warn"),
+    DeployAction.CREATED: ("+", "ok"),
+    DeployAction.UNCHANGED: (" ", ""),
+}
 
 
-def _services(found: Sequence[ServiceFate], cells: int) -> list[Line]:
+def _services(services: Sequence[ServiceChange], cells: int) -> list[Line]:
     """Each service of a stack, with its changed values under it."""
-    if not found:
+    if not services:
         return []
     rows: list[_Row] = []
-    for one in found:
-        mark, tone = _FATES[one.fate]
-        quiet = "muted" if one.fate is Fate.LEFT else ""
-        name = line((f"{mark} ", tone), (one.name, quiet or "strong bold"))
-        rows.append(((name, ((one.fate, quiet),), ((one.tasks, "warn" if one.stops else "muted"),)), ""))
-        for value in one.values[:MOST]:
-            lost: Line = ((f"{sym('look')} was changed since", "warn"),) if value.by_hand else BLANK
+    for service in services:
+        mark, tone = _FATES[service.action]
+        quiet = "muted" if service.action is DeployAction.UNCHANGED else ""
+        name = line((f"{mark} ", tone), (service.name, quiet or "strong bold"))
+        rows.append(((name, ((service.action, quiet),), ((service.tasks, "warn" if service.stops else "muted"),)), ""))
+        for value in service.values[:MAX_ROWS]:
+            lost: Line = ((f"{sym('look')} was changed since", "warn"),) if value.manually_changed else BLANK
             rows.append(_value_row(value, "    ", lost, cells))
-        if len(one.values) > MOST:
-            rows.append(((((f"    {len(one.values) - MOST} more", "muted"),), "", ""), ""))
+        if len(service.values) > MAX_ROWS:
+            rows.append(((((f"    {len(service.values) - MAX_ROWS} more", "muted"),), "", ""), ""))
     out = section("Services", "what is not shown is not written", cells)
     return [*out, *_value_grid(("SERVICE", "FROM → TO", "TASKS"), rows, cells)]
 
 
 def _more(count: int) -> list[Line]:
-    return [((f"{count - MOST} more", "muted"),)] if count > MOST else []
+    return [((f"{count - MAX_ROWS} more", "muted"),)] if count > MAX_ROWS else []
 
 
 def _moves(effects: Drain, cells: int) -> list[Line]:
     if not effects.moved:
         return []
-    wide = cells >= ROOMY
+    wide = cells >= FULL_TABLE_WIDTH
     heads = ("SERVICE", "TASKS", *(("MAY RUN ON",) if wide else ()), "LIKELY", "DOWN FOR", "NOTE")
     rows: list[tuple[str | Line, ...]] = []
-    for moved in effects.moved[:MOST]:
+    for moved in effects.moved[:MAX_ROWS]:
         row: list[str | Line] = [((moved.service.name, "strong"),), str(len(moved.tasks))]
         if wide:
-            row.append(listing(moved.to, 3) if moved.to else "")
-        likely: str | Line = moved.to[0] if moved.to else ""
+            row.append(listing(moved.destinations, 3) if moved.destinations else "")
+        likely: str | Line = moved.destinations[0] if moved.destinations else ""
         if moved.stranded:
             likely = ((f"{sym('fail')} no node", "err"),)
-        tone = "warn" if not moved.rest and not moved.stays else ""
-        rows.append((*row, likely, ((moved.down, tone),), _note(moved)))
+        tone = "warn" if not moved.other_tasks and not moved.stop_only else ""
+        rows.append((*row, likely, ((moved.downtime, tone),), _note(moved)))
     out = section("Moving tasks", "a forecast: the scheduler decides", cells)
     out += grid(heads, rows, cells, "lr" + "l" * (len(heads) - 2), "mr" + "r" * (len(heads) - 2))
     return [*out, *_more(len(effects.moved))]
 
 
-def _note(moved: Moved) -> Line:
-    if moved.stays:
+def _note(moved: DisplacedTasks) -> Line:
+    if moved.stop_only:
         return (("stops, does not move", "muted"),)
-    if moved.data:
+    if moved.leaves_data:
         return ((f"{sym('fail')} data stays behind", "err"),)
     if moved.ports:
         return ((f"port {listing(moved.ports, 2)} moves along", "warn"),)
-    return ((f"{moved.rest} of {moved.rest + len(moved.tasks)} keep running", "muted"),) if moved.rest else ()
+    return (
+        ((f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} keep running", "muted"),)
+        if moved.other_tasks
+        else ()
+    )
 
 
-def _ways(plan: Plan, cells: int) -> list[Line]:
+def _alternatives(plan: Plan, cells: int) -> list[Line]:
     """Safe alternatives."""
-    if plan.refusal is None or not plan.refusal.ways:
+    if plan.refusal is None or not plan.refusal.alternatives:
         return []
     out = section("Safe alternatives", "", cells)
-    for number, way in enumerate(plan.refusal.ways, 1):
-        out += hung((f"{number}  ", "accent"), way, cells, limit=2)
+    for number, alternative in enumerate(plan.refusal.alternatives, 1):
+        out += hanging_rows((f"{number}  ", "accent"), alternative, cells, limit=2)
     return out
 
 
-def _fact(word: str, text: str, cells: int) -> list[Line]:
-    return hung((word.ljust(WORD), "muted"), text, max(20 + WORD, cells), limit=4)
+def _fact(label: str, text: str, cells: int) -> list[Line]:
+    return hanging_rows((label.ljust(LABEL_WIDTH), "muted"), text, max(20 + LABEL_WIDTH, cells), limit=4)
 
 
 def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
     """Requests made and to be sent, bodies as JSON without their secrets."""
-    asked = [step for step in steps if step.reads]
+    reads = [step for step in steps if step.reads]
     writes = [step for step in steps if not step.reads]
     out: list[Line] = []
-    if asked:
+    if reads:
         out += section("Read", "", cells)
-        out += [cut_line(line(("GET    ", "muted"), step.path), cells) for step in asked]
+        out += [cut_line(line(("GET    ", "muted"), step.path), cells) for step in reads]
     out += section("Would send, in this order" if writes else "Nothing to send", "", cells)
     for step in writes:
         out.append(cut_line(line((f"{step.method:<7}", "muted"), step.path), cells))

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 
 from backends.model import Image, Mode, Service, Snapshot
 from backends.rollouts.rollout import policy
-from backends.state.judged import listed_tasks
-from backends.state.placement import Limit, room
+from backends.state.evaluation import listed_tasks
+from backends.state.placement import Limit, capacity
 from backends.state.relations import relations
 from backends.state.wording import listing, plural, short_image
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import ago, duration
 from tui.text.fit import cut_line, wrap
 from tui.text.span import Line, Span, line
@@ -23,56 +23,56 @@ LABEL = 10
 _ROWS = 2
 
 
-def labelled(word: str, *value: str | Span | Line) -> Line:
+def labelled(label: str, *value: str | Span | Line) -> Line:
     """``room      6 nodes``."""
-    return line((f"{word:<{LABEL}}", "muted"), *value)
+    return line((f"{label:<{LABEL}}", "muted"), *value)
 
 
-def effect(was: int, now: int) -> str:
+def effect(current: int, desired: int) -> str:
     """``+2 tasks; nothing restarts``."""
-    if now > was:
-        return f"+{plural(now - was, 'task')}; nothing restarts"
-    return f"−{plural(was - now, 'task')}" if now < was else ""
+    if desired > current:
+        return f"+{plural(desired - current, 'task')}; nothing restarts"
+    return f"−{plural(current - desired, 'task')}" if desired < current else ""
 
 
-def scale_rows(service: Service, now: int, moment: Moment, cells: int) -> list[Line]:
+def scale_rows(service: Service, desired: int, ctx: RenderContext, cells: int) -> list[Line]:
     """Rows below the number: room for more tasks, or the tasks that may stop."""
-    was = service.replicas or 0
-    if now < was:
-        rows = wrap(_stopping(service, now, moment.snapshot), max(20, cells - LABEL), limit=_ROWS)
+    current = service.replicas or 0
+    if desired < current:
+        rows = wrap(_stopping(service, desired, ctx.snapshot), max(20, cells - LABEL), limit=_ROWS)
         return [cut_line(labelled("" if number else "stops", row), cells) for number, row in enumerate(rows)]
-    return _room_rows(service, now - was, moment.snapshot, cells)
+    return _capacity_rows(service, desired - current, ctx.snapshot, cells)
 
 
-def _stopping(service: Service, wanted: int, snapshot: Snapshot) -> str:
+def _stopping(service: Service, desired: int, snapshot: Snapshot) -> str:
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if t.desired_state == "running" and not t.is_over]
     nodes = listing(sorted({snapshot.node_name(task.node_id) for task in tasks if task.node_id}))
     where = f" on {nodes}" if all(task.node_id for task in tasks) else ""
-    count = len(tasks) - wanted
+    count = len(tasks) - desired
     if listed_tasks(service, snapshot) is None:
-        return f"up to {plural((service.replicas or 0) - wanted, 'task')}"
+        return f"up to {plural((service.replicas or 0) - desired, 'task')}"
     if count <= 0:
         return "no running task"
-    if not wanted:
+    if not desired:
         return f"{'the only task' if count == 1 else f'all {count} tasks'}{where}"
     return f"{count} of the {len(tasks)} tasks{where}; the swarm chooses which"
 
 
-def _room_rows(service: Service, more: int, snapshot: Snapshot, cells: int) -> list[Line]:
-    found = room(service, snapshot)
-    if not found.nodes:
-        said = f"no node has room for one more: {found.why}" if found.of else "no nodes known"
-        return _warned(said, cells)
-    nodes = plural(len(found.nodes), "node") + (f" of {found.of}" if len(found.nodes) < found.of else "")
+def _capacity_rows(service: Service, more: int, snapshot: Snapshot, cells: int) -> list[Line]:
+    fits = capacity(service, snapshot)
+    if not fits.nodes:
+        warning = f"no node has room for one more: {fits.why}" if fits.of else "no nodes known"
+        return _warning_rows(warning, cells)
+    nodes = plural(len(fits.nodes), "node") + (f" of {fits.of}" if len(fits.nodes) < fits.of else "")
     parts: list[Line] = [line(nodes)]
-    parts += [_limit(limit, more) for limit in found.limits]
+    parts += [_limit(limit, more) for limit in fits.limits]
     out: list[Span] = []
     for part in parts:
         out += [*([("   ", "")] if out else []), *part]
     rows = [cut_line(labelled("room", tuple(out)), cells)]
-    limit, left = found.short, found.more
+    limit, left = fits.tightest, fits.more
     if left is not None and limit is not None and more > left:
-        rows += _warned(f"room for {left} only ({limit.what}: {limit.text}); the rest stays pending", cells)
+        rows += _warning_rows(f"room for {left} only ({limit.what}: {limit.text}); the rest stays pending", cells)
     return rows
 
 
@@ -84,7 +84,7 @@ def _limit(limit: Limit, more: int) -> Line:
     return line((f"{limit.what} ", "muted"), sign, (f" {limit.text}", "" if enough else "warn"))
 
 
-def _warned(text: str, cells: int) -> list[Line]:
+def _warning_rows(text: str, cells: int) -> list[Line]:
     rows = wrap(f"{sym('look')} {text}", max(20, cells - LABEL), limit=_ROWS)
     return [labelled("", (row, "warn")) for row in rows]
 
@@ -96,53 +96,57 @@ class Tag:
     reference: str
     shown: str
     """Without the repository where that is the one it has."""
-    what: str
+    description: str
 
 
-def tags(service: Service, typed: str, images: Iterable[Image], moment: Moment) -> list[Tag]:
+def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderContext) -> list[Tag]:
     """Images to choose from: the previous one first, then those on connected nodes."""
-    was = short_image(service.image)
-    repository = was.rpartition(":")[0] if ":" in was.rpartition("/")[2] else was
+    current = short_image(service.image)
+    repository = current.rpartition(":")[0] if ":" in current.rpartition("/")[2] else current
     before = short_image(service.previous_image)
-    held: dict[str, list[Image]] = {}
+    images_by_tag: dict[str, list[Image]] = {}
     for image in images:
         for tag in image.tags:
-            mine = tag.startswith(f"{repository}:") if typed == was else tag.startswith(typed)
-            if tag != was and mine:
-                held.setdefault(tag, []).append(image)
-    found: dict[str, str] = {}
-    if before and before != was and (typed == was or before.startswith(typed)):
-        found[before] = "before this one" + (f", {_held(held[before], moment)}" if before in held else "")
-    found |= {tag: _held(held[tag], moment) for tag in sorted(held) if tag not in found}
-    return [Tag(ref, ref.removeprefix(f"{repository}:"), what) for ref, what in found.items()]
+            matches = tag.startswith(f"{repository}:") if typed == current else tag.startswith(typed)
+            if tag != current and matches:
+                images_by_tag.setdefault(tag, []).append(image)
+    suggestions: dict[str, str] = {}
+    if before and before != current and (typed == current or before.startswith(typed)):
+        suggestions[before] = "before this one" + (
+            f", {_availability(images_by_tag[before], ctx)}" if before in images_by_tag else ""
+        )
+    suggestions |= {
+        tag: _availability(images_by_tag[tag], ctx) for tag in sorted(images_by_tag) if tag not in suggestions
+    }
+    return [Tag(ref, ref.removeprefix(f"{repository}:"), what) for ref, what in suggestions.items()]
 
 
-def _held(images: Sequence[Image], moment: Moment) -> str:
+def _availability(images: Sequence[Image], ctx: RenderContext) -> str:
     """``made 3 h ago, on this node``."""
-    snapshot = moment.snapshot
-    made = ago(max((i.created for i in images if i.created is not None), default=None), moment.now)
+    snapshot = ctx.snapshot
+    created = ago(max((i.created for i in images if i.created is not None), default=None), ctx.now)
     nodes = {image.node_id for image in images}
     where = "on this node" if nodes <= {"", snapshot.node_id} else f"on {plural(len(nodes), 'node')}"
-    return ", ".join(part for part in (f"made {made}" if made else "", where) if part)
+    return ", ".join(part for part in (f"made {created}" if created else "", where) if part)
 
 
-def pace(service: Service) -> str:
+def rollout_estimate(service: Service) -> str:
     """``3 tasks restart, 1 at a time, ~ 41 s``."""
     count = service.replicas if service.replicas is not None else service.running
     if not count:
         return "no tasks: nothing restarts"
     config = policy(service)
-    word = "restarts" if count == 1 else "restart"
+    verb = "restarts" if count == 1 else "restart"
     steps = f", {config.parallelism} at a time" if config.parallelism and count > 1 else ""
     last = service.update
     took = ""
     if last is not None and last.state == "completed" and last.started is not None and last.completed is not None:
         # The last rollout is the only measure there is.
         took = f", ~ {duration(max(1.0, last.completed - last.started))}"
-    return f"{plural(count, 'task')} {word}{steps}{took}"
+    return f"{plural(count, 'task')} {verb}{steps}{took}"
 
 
-def failing(service: Service, key: str) -> str:
+def failure_policy_text(service: Service, key: str) -> str:
     """``pauses after the first failure; ^l rolls back``."""
     if service.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB):
         return "a job is not rolled back"

@@ -30,7 +30,7 @@ _ID = re.compile(r"^[a-z0-9]{25}$|^[0-9a-f]{64}$")
 
 
 @dataclass(frozen=True, slots=True)
-class Raw:
+class RawDocument:
     """A document as shown: its text for search and copy, and the same with meanings for the eye."""
 
     text: str
@@ -52,13 +52,13 @@ def _names(snapshot: Snapshot) -> dict[str, str]:
     return names
 
 
-def _meaning(key: str, value: str, names: dict[str, str], now: float) -> str:
+def _annotation(key: str, value: str, names: dict[str, str], now: float) -> str:
     bare = value.strip().rstrip(",").strip("'\"")
     if _TIME.match(bare):
-        moment = parse(bare)
-        if moment is None:
+        timestamp = parse(bare)
+        if timestamp is None:
             return "never"
-        return ago(moment, now) if moment <= now else f"in {span(moment - now)}"
+        return ago(timestamp, now) if timestamp <= now else f"in {span(timestamp - now)}"
     if _ID.match(bare):
         return names.get(bare, "")
     if not re.fullmatch(r"-?\d+", bare):
@@ -97,7 +97,7 @@ def _row(text: str, names: dict[str, str], now: float) -> Line:
         value = text
     if value:
         spans.append((value, _value_style(value)))
-    if meaning := _meaning(key, value, names, now):
+    if meaning := _annotation(key, value, names, now):
         spans.append((f"   {meaning}", "faint"))
     return tuple(spans)
 
@@ -118,8 +118,8 @@ def as_json(document: Json) -> str:
     return json.dumps(document, indent=2, ensure_ascii=False)
 
 
-def render(document: Json, snapshot: Snapshot, now: float, *, form: str = "yaml") -> Raw:
+def render(document: Json, snapshot: Snapshot, now: float, *, form: str = "yaml") -> RawDocument:
     """The whole document in ``form`` (``yaml`` or ``json``). Lines are as long as they are: the view scrolls."""
     text = as_yaml(document) if form == "yaml" else as_json(document)
     names = _names(snapshot)
-    return Raw(text, tuple(_row(row, names, now) for row in text.rstrip("\n").split("\n")))
+    return RawDocument(text, tuple(_row(row, names, now) for row in text.rstrip("\n").split("\n")))

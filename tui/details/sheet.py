@@ -9,8 +9,8 @@ from backends.redaction import redacted_value
 from backends.state.severity import rank
 from backends.state.wording import listing
 from tui.details.command import command_lines
-from tui.look.symbols import judged
-from tui.tables.spec import Moment
+from tui.look.symbols import health_state
+from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.fit import width as text_width
 from tui.text.span import BLANK, Line, Span, line
@@ -18,15 +18,15 @@ from tui.text.span import BLANK, Line, Span, line
 #: Cells from the start of a label to its value.
 LABEL = 11
 #: No column of a grid is made narrower than this.
-_LEAST = 5
+_MIN_COLUMN_WIDTH = 5
 
 
 class Sheet:
     """Collects the rows of one description; blocks are parted by one blank row."""
 
-    def __init__(self, moment: Moment, cells: int, *, full: bool = False, label: int = LABEL) -> None:
+    def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
         """``full`` is the describe page: nothing is left out for brevity. ``label`` is the cells to the values."""
-        self.moment = moment
+        self.ctx = ctx
         self.cells = max(cells, 20)
         self.full = full
         self.label = label
@@ -67,7 +67,7 @@ class Sheet:
         for part in wrap_line(line(*parts), max(self.cells - indent, 8), indent=hang):
             self.rows.append((*pad, *part))
 
-    def words(self, text: str, style: str = "", indent: int = 0) -> None:
+    def verbatim(self, text: str, style: str = "", indent: int = 0) -> None:
         """Text of the engine, whole, its own line breaks kept."""
         pad: Line = ((" " * indent, ""),) if indent else ()
         self.rows += [(*pad, (row, style)) for row in wrap(text, max(self.cells - indent, 8))]
@@ -87,7 +87,7 @@ class Sheet:
     def environment(self, env: Sequence[str]) -> None:
         """Environment variables: all with their values on the describe page, else some names."""
         if not self.full:
-            self.fact("env", listing([pair.partition("=")[0] for pair in env], most=6) if env else "")
+            self.fact("env", listing([pair.partition("=")[0] for pair in env], max_items=6) if env else "")
             return
         for index, pair in enumerate(env):
             name, equals, value = pair.partition("=")
@@ -104,11 +104,11 @@ class Sheet:
 
     def traffic(self, key: Key) -> None:
         """Who calls an object and whom it calls, where somebody has looked at traffic."""
-        found = self.moment.traffic(key.kind is not Kind.SERVICE)
-        if found is not None:
-            from tui.details.traffic import brief
+        sample = self.ctx.traffic(key.kind is not Kind.SERVICE)
+        if sample is not None:
+            from tui.details.traffic import traffic_summary
 
-            brief(self, found, key)
+            traffic_summary(self, sample, key)
 
     def command(self, command: str) -> None:
         """The equal command, last in every description."""
@@ -119,13 +119,13 @@ class Sheet:
 
     def _command_head(self) -> None:
         """On the describe page ``c`` copies the page instead."""
-        key = ((self.moment.hint("c"), "strong bold"), (" copies", "muted"))
+        key = ((self.ctx.hint("c"), "strong bold"), (" copies", "muted"))
         self.head("Equivalent command", () if self.full else key)
 
     def creation_command(self, key: Key, start: str) -> str:
         """Adds and returns the command that recreates an object. Until that is read, only its ``start`` is shown."""
-        command, note = self.moment.commands.get(key, ("", ""))
-        hint = self.moment.hint
+        command, note = self.ctx.commands.get(key, ("", ""))
+        hint = self.ctx.hint
         self._command_head()
         self.rows += command_lines(command or f"{start} …", self.cells)
         if note:
@@ -150,7 +150,7 @@ def grid(
     gap = 2
     while sum(sizes) + gap * (count - 1) > cells:
         widest = max(range(count), key=lambda i: sizes[i])
-        if sizes[widest] <= _LEAST:
+        if sizes[widest] <= _MIN_COLUMN_WIDTH:
             break
         sizes[widest] -= 1
     spare = cells - sum(sizes) - gap * (count - 1)
@@ -185,7 +185,7 @@ def spaced(*parts: str | Span | Line, gap: int = 3) -> Line:
     return tuple(out)
 
 
-def hung(mark: Span, text: str, cells: int, style: str = "", *, limit: int = 0) -> list[Line]:
+def hanging_rows(mark: Span, text: str, cells: int, style: str = "", *, limit: int = 0) -> list[Line]:
     """Text wrapped behind a sign or word, which stands before its first row."""
     pad: Span = (" " * text_width(mark[0]), "")
     rows = wrap(text, cells - len(pad[0]), limit=limit)
@@ -197,10 +197,10 @@ def labelled(label: str, value: str | Line) -> Line:
     return line((f"{label} ", "muted"), value)
 
 
-def tally(words: Mapping[str, int]) -> Line:
+def tally(counts: Mapping[str, int]) -> Line:
     """``✗ 1 failing  ● 3 healthy``: objects by their state, the worst first."""
-    ordered = sorted(words.items(), key=lambda item: (rank(item[0]), item[0]))
-    return spaced(*(judged(word, f"{count} {word}") for word, count in ordered), gap=2)
+    ordered = sorted(counts.items(), key=lambda item: (rank(item[0]), item[0]))
+    return spaced(*(health_state(word, f"{count} {word}") for word, count in ordered), gap=2)
 
 
 def one_row(label: str, *value: str | Span | Line, cells: int, width: int = 10) -> Line:
@@ -213,7 +213,7 @@ def host(address: str) -> str:
     return address.partition("/")[0]
 
 
-def shortened(addresses: Sequence[str]) -> list[str]:
+def abbreviate_addresses(addresses: Sequence[str]) -> list[str]:
     """Addresses side by side: the first whole, of one that differs in its last part only that part: ``10.0.9.5``,
     ``.6``."""
     out: list[str] = []

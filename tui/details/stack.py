@@ -7,14 +7,14 @@ from collections.abc import Mapping
 
 from backends.model import Service, Snapshot, Stack
 from backends.quoting import command_line
-from backends.state.judged import services_health
+from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
 from backends.state.wording import image_change, listing, short_image
 from tui.details.network.network import addresses, used_line
 from tui.details.sheet import Sheet, one_row, spaced, tally
-from tui.look.symbols import judged, state
-from tui.tables.spec import Detail, Moment
+from tui.look.symbols import health_state, state
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import age, ago, plural
 from tui.text.span import Line, line
 
@@ -27,41 +27,41 @@ def stack_services(stack: Stack, snapshot: Snapshot) -> tuple[Service, ...]:
     return relations(snapshot).services_of_stack(stack.name)
 
 
-def stack_words(stack: Stack, moment: Moment) -> Mapping[str, int]:
+def stack_state_counts(stack: Stack, ctx: RenderContext) -> Mapping[str, int]:
     """Number of its services by state."""
-    health = services_health(moment.snapshot, moment.now)
-    return Counter(health[s.id].word for s in stack_services(stack, moment.snapshot) if s.id in health)
+    health = services_health(ctx.snapshot, ctx.now)
+    return Counter(health[s.id].word for s in stack_services(stack, ctx.snapshot) if s.id in health)
 
 
-def stack_state_line(stack: Stack, moment: Moment) -> Line:
+def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
     """``✗ 1 failing  ◐ 1 updating``; ``● healthy`` where all is."""
-    words = stack_words(stack, moment)
-    if not words:
+    counts = stack_state_counts(stack, ctx)
+    if not counts:
         return state("none", "no services")
     quiet = {"healthy", "complete", "running"}
-    if set(words) <= quiet:
-        word = min(words, key=lambda w: (w != "healthy", w))
-        return judged(word)
-    return tally({w: n for w, n in words.items() if w not in quiet})
+    if set(counts) <= quiet:
+        word = min(counts, key=lambda w: (w != "healthy", w))
+        return health_state(word)
+    return tally({w: n for w, n in counts.items() if w not in quiet})
 
 
-def stack_tasks(stack: Stack, moment: Moment) -> tuple[int, int]:
+def stack_tasks(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
     """Running and wanted tasks of all its services."""
-    health = services_health(moment.snapshot, moment.now)
-    found = [health[s.id] for s in stack_services(stack, moment.snapshot) if s.id in health]
-    return sum(h.running for h in found), sum(h.wanted for h in found if h.word != "complete")
+    health = services_health(ctx.snapshot, ctx.now)
+    healths = [health[s.id] for s in stack_services(stack, ctx.snapshot) if s.id in health]
+    return sum(h.running for h in healths), sum(h.wanted for h in healths if h.word != "complete")
 
 
-def stack_detail(stack: Stack, moment: Moment, cells: int, *, full: bool = False) -> Detail:
+def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """The description of a stack at a width; ``full`` for its own page."""
-    snapshot = moment.snapshot
-    sheet = Sheet(moment, cells, full=full)
-    running, wanted = stack_tasks(stack, moment)
+    snapshot = ctx.snapshot
+    sheet = Sheet(ctx, cells, full=full)
+    running, desired = stack_tasks(stack, ctx)
     services = stack_services(stack, snapshot)
-    sheet.fact("state", stack_state_line(stack, moment))
-    sheet.fact("services", f"{len(services)}, {running} of {plural(wanted, 'task')} running")
-    sheet.fact("created", ago(stack.created, moment.now))
-    health = services_health(snapshot, moment.now)
+    sheet.fact("state", stack_state_line(stack, ctx))
+    sheet.fact("services", f"{len(services)}, {running} of {plural(desired, 'task')} running")
+    sheet.fact("created", ago(stack.created, ctx.now))
+    health = services_health(snapshot, ctx.now)
     if services:
         rows = [_service_row(s, health.get(s.id), stack.name) for s in services]
         sheet.grid(("Services", "replicas", "state", "image"), rows, aligns="lrll", cuts="m  l")
@@ -71,12 +71,12 @@ def stack_detail(stack: Stack, moment: Moment, cells: int, *, full: bool = False
             sheet.head(_short(service.name, stack.name))
             sheet.text(h.reason)
             if h.error and h.error not in h.reason:
-                sheet.words(h.error, "err" if h.severity == "err" else "")
-    _rest(sheet, stack)
-    _deployed(sheet, services, stack.name)
+                sheet.verbatim(h.error, "err" if h.severity == "err" else "")
+    _resources(sheet, stack)
+    _drift(sheet, services, stack.name)
     command = command_line("docker stack services", stack.name)
     sheet.command(command)
-    return Detail(stack.name, sheet.lines, _compact(stack, moment, cells), command)
+    return Detail(stack.name, sheet.lines, _compact(stack, ctx, cells), command)
 
 
 def _short(name: str, stack: str) -> str:
@@ -89,37 +89,37 @@ def _service_row(service: Service, h: ServiceHealth | None, stack: str) -> tuple
     return (
         line(_short(service.name, stack)),
         line(h.replicas),
-        judged(h.word),
+        health_state(h.word),
         line((short_image(service.image), "muted")),
     )
 
 
-def _rest(sheet: Sheet, stack: Stack) -> None:
-    moment = sheet.moment
-    snapshot = moment.snapshot
-    known = relations(snapshot)
+def _resources(sheet: Sheet, stack: Stack) -> None:
+    ctx = sheet.ctx
+    snapshot = ctx.snapshot
+    related = relations(snapshot)
     rows: list[tuple[Line, ...]] = []
     networks = {i: snapshot.networks[i] for i in stack.networks if i in snapshot.networks}
     for service in stack_services(stack, snapshot):
-        networks |= {n.id: n for n in known.networks_of(service) if not n.ingress}
+        networks |= {n.id: n for n in related.networks_of(service) if not n.ingress}
     for network in sorted(networks.values(), key=lambda n: (n.stack != stack.name, n.name)):
-        users = [_short(s.name, stack.name) for s in known.services_on(network)]
+        users = [_short(s.name, stack.name) for s in related.services_on(network)]
         own = network.stack == stack.name
         of = f"of stack {network.stack}" if network.stack else "external"
         remark = used_line(addresses(network, snapshot), "") if own else ((of, "muted"),)
         rows.append((_kind("network" if own else ""), line(_short(network.name, stack.name)), _users(users), remark))
-    for word, ids, source in (("config", stack.configs, snapshot.configs), ("secret", stack.secrets, snapshot.secrets)):
+    for kind, ids, source in (("config", stack.configs, snapshot.configs), ("secret", stack.secrets, snapshot.secrets)):
         for ident in ids:
             item = source.get(ident)
             if item is None:
                 continue
-            users = [_short(s.name, stack.name) for s in known.users(item.key).services]
+            users = [_short(s.name, stack.name) for s in related.users(item.key).services]
             rows.append(
                 (
-                    _kind(word),
+                    _kind(kind),
                     line(_short(item.name, stack.name)),
                     _users(users),
-                    ((age(item.created, moment.now), "muted"),),
+                    ((age(item.created, ctx.now), "muted"),),
                 )
             )
     volumes: dict[str, list[str]] = {}
@@ -138,10 +138,10 @@ def _kind(word: str) -> Line:
 
 
 def _users(names: list[str]) -> Line:
-    return line(listing(names, most=4)) if names else (("unused", "warn"),)
+    return line(listing(names, max_items=4)) if names else (("unused", "warn"),)
 
 
-def _deployed(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
+def _drift(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
     changed = [
         (s, s.labels[_IMAGE_LABEL])
         for s in services
@@ -154,21 +154,21 @@ def _deployed(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
         sheet.text(_short(service.name, stack), ("   image ", "muted"), image_change(image, service.image), hang=2)
 
 
-def _compact(stack: Stack, moment: Moment, cells: int) -> tuple[Line, ...]:
-    running, wanted = stack_tasks(stack, moment)
-    health = services_health(moment.snapshot, moment.now)
-    services = stack_services(stack, moment.snapshot)
+def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
+    running, desired = stack_tasks(stack, ctx)
+    health = services_health(ctx.snapshot, ctx.now)
+    services = stack_services(stack, ctx.snapshot)
     names = [
         line(_short(s.name, stack.name), (f" {health[s.id].replicas}", "muted")) for s in services if s.id in health
     ]
     bad = [health[s.id] for s in services if s.id in health and health[s.id].severity in ("err", "warn")]
-    networks = [moment.snapshot.networks[i].name for i in stack.networks if i in moment.snapshot.networks]
+    networks = [ctx.snapshot.networks[i].name for i in stack.networks if i in ctx.snapshot.networks]
     rows = [
-        one_row("state", stack_state_line(stack, moment), cells=cells),
+        one_row("state", stack_state_line(stack, ctx), cells=cells),
         *(one_row("", h.reason, cells=cells) for h in bad[:1]),
-        one_row("tasks", f"{running} of {wanted} running", cells=cells),
+        one_row("tasks", f"{running} of {desired} running", cells=cells),
         one_row("services", spaced(*names), cells=cells),
-        one_row("networks", listing(networks, most=6) or ("none", "muted"), cells=cells),
-        one_row("created", ago(stack.created, moment.now), cells=cells),
+        one_row("networks", listing(networks, max_items=6) or ("none", "muted"), cells=cells),
+        one_row("created", ago(stack.created, ctx.now), cells=cells),
     ]
     return tuple(rows[:6])

@@ -9,7 +9,7 @@ from backends.state.wording import listing
 from tui.details.container import container_name, container_state_line
 from tui.details.sheet import Sheet, labelled, one_row, spaced
 from tui.look.symbols import state
-from tui.tables.spec import Detail, Moment
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import ago, plural, size
 from tui.text.span import BLANK, Line, line
 
@@ -21,8 +21,8 @@ def user_names(key: Key, snapshot: Snapshot) -> tuple[str, ...]:
     """Services that use an object, then containers that belong to none of them."""
     users = relations(snapshot).users(key)
     ids = {s.id for s in users.services}
-    alone = [container_name(c, snapshot) for c in users.containers if c.service_id not in ids]
-    return (*(s.name for s in users.services), *alone)
+    standalone = [container_name(c, snapshot) for c in users.containers if c.service_id not in ids]
+    return (*(s.name for s in users.services), *standalone)
 
 
 def used_line(key: Key, snapshot: Snapshot) -> Line:
@@ -38,22 +38,22 @@ def used_line(key: Key, snapshot: Snapshot) -> Line:
 
 
 def _users(sheet: Sheet, key: Key) -> None:
-    moment = sheet.moment
-    users = relations(moment.snapshot).users(key)
+    ctx = sheet.ctx
+    users = relations(ctx.snapshot).users(key)
     if users.services:
         sheet.head("Services")
         shown = users.services if sheet.full else users.services[:_USERS]
         for service in shown:
-            sheet.text(_how(key, service.id, moment.snapshot), hang=2)
+            sheet.text(_service_mount_line(key, service.id, ctx.snapshot), hang=2)
         sheet.more(len(users.services) - len(shown))
     if users.containers:
-        held = users.containers if sheet.full else users.containers[:_USERS]
-        rows = [(line(container_name(c, moment.snapshot)), container_state_line(c, moment)) for c in held]
+        containers = users.containers if sheet.full else users.containers[:_USERS]
+        rows = [(line(container_name(c, ctx.snapshot)), container_state_line(c, ctx)) for c in containers]
         sheet.grid(("Containers", "state"), rows, cuts="m")
-        sheet.more(len(users.containers) - len(held))
+        sheet.more(len(users.containers) - len(containers))
 
 
-def _how(key: Key, service_id: str, snapshot: Snapshot) -> Line:
+def _service_mount_line(key: Key, service_id: str, snapshot: Snapshot) -> Line:
     """A service and where it finds the config or secret."""
     service = snapshot.services[service_id]
     path = ""
@@ -67,43 +67,43 @@ def _how(key: Key, service_id: str, snapshot: Snapshot) -> Line:
 
 
 def _node(sheet: Sheet, node_id: str) -> None:
-    node = sheet.moment.snapshot.nodes.get(node_id)
-    engine = sheet.moment.snapshot.engine
+    node = sheet.ctx.snapshot.nodes.get(node_id)
+    engine = sheet.ctx.snapshot.engine
     sheet.fact("node", node.name if node else engine.name if engine else "")
 
 
-def _common(key: Key, moment: Moment, cells: int, *more: tuple[str, str]) -> tuple[Line, ...]:
-    names = user_names(key, moment.snapshot)
-    rows = [one_row("state", used_line(key, moment.snapshot), cells=cells)]
-    rows.append(one_row("used by", listing(names, most=5) or ("none", "muted"), cells=cells))
+def _common(key: Key, ctx: RenderContext, cells: int, *more: tuple[str, str]) -> tuple[Line, ...]:
+    names = user_names(key, ctx.snapshot)
+    rows = [one_row("state", used_line(key, ctx.snapshot), cells=cells)]
+    rows.append(one_row("used by", listing(names, max_items=5) or ("none", "muted"), cells=cells))
     rows += [one_row(label, value, cells=cells) for label, value in more if value]
     return tuple(rows[:6])
 
 
-def volume_detail(volume: Volume, moment: Moment, cells: int, *, full: bool = False) -> Detail:
+def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """The description of a volume."""
-    sheet = Sheet(moment, cells, full=full)
-    sheet.fact("state", used_line(volume.key, moment.snapshot))
+    sheet = Sheet(ctx, cells, full=full)
+    sheet.fact("state", used_line(volume.key, ctx.snapshot))
     _node(sheet, volume.node_id)
     sheet.fact("driver", volume.driver, f", {volume.scope}" if volume.scope else "")
     sheet.fact("size", size(volume.size) if volume.size >= 0 else ("unknown; docker system df -v shows it", "muted"))
-    sheet.fact("created", ago(volume.created, moment.now))
+    sheet.fact("created", ago(volume.created, ctx.now))
     sheet.fact("mountpoint", volume.mountpoint)
     _users(sheet, volume.key)
     _pairs(sheet, "Options", volume.options)
     _pairs(sheet, "Labels", volume.labels)
     command = sheet.creation_command(volume.key, "docker volume create")
-    compact = _common(volume.key, moment, cells, ("driver", volume.driver), ("mountpoint", volume.mountpoint))
+    compact = _common(volume.key, ctx, cells, ("driver", volume.driver), ("mountpoint", volume.mountpoint))
     return Detail(volume.name, sheet.lines, compact, command, volume.key)
 
 
-def image_detail(image: Image, moment: Moment, cells: int, *, full: bool = False) -> Detail:
+def image_detail(image: Image, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """The description of an image."""
-    sheet = Sheet(moment, cells, full=full)
-    sheet.fact("state", used_line(image.key, moment.snapshot))
+    sheet = Sheet(ctx, cells, full=full)
+    sheet.fact("state", used_line(image.key, ctx.snapshot))
     _node(sheet, image.node_id)
     sheet.fact("size", size(image.size))
-    sheet.fact("created", ago(image.created, moment.now))
+    sheet.fact("created", ago(image.created, ctx.now))
     sheet.fact("id", image.image_id if full else image.image_id.removeprefix("sha256:")[:24])
     for index, tag in enumerate(image.tags):
         sheet.fact("tags" if index == 0 else "", tag)
@@ -115,18 +115,18 @@ def image_detail(image: Image, moment: Moment, cells: int, *, full: bool = False
     _pairs(sheet, "Labels", image.labels)
     command = command_line("docker image inspect", image.tags[0] if image.tags else image.image_id)
     sheet.command(command)
-    compact = _common(image.key, moment, cells, ("size", size(image.size)), ("tags", listing(image.tags)))
+    compact = _common(image.key, ctx, cells, ("size", size(image.size)), ("tags", listing(image.tags)))
     return Detail(image.name, sheet.lines, compact, command)
 
 
-def data_detail(item: Config | Secret, moment: Moment, cells: int, *, full: bool = False) -> Detail:
+def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """The description of a config or secret; what is in a secret stays in the swarm."""
-    sheet = Sheet(moment, cells, full=full)
-    changed = ago(item.updated, moment.now) if item.updated and item.updated != item.created else ""
-    sheet.fact("state", used_line(item.key, moment.snapshot))
+    sheet = Sheet(ctx, cells, full=full)
+    changed = ago(item.updated, ctx.now) if item.updated and item.updated != item.created else ""
+    sheet.fact("state", used_line(item.key, ctx.snapshot))
     if isinstance(item, Config):
         sheet.fact("size", f"{item.size:,} bytes" if item.size else "")
-    sheet.fact("created", spaced(ago(item.created, moment.now), labelled("changed", changed) if changed else ""))
+    sheet.fact("created", spaced(ago(item.created, ctx.now), labelled("changed", changed) if changed else ""))
     sheet.fact("stack", item.stack or "none")
     sheet.fact("id", item.id)
     if isinstance(item, Secret):
@@ -138,7 +138,7 @@ def data_detail(item: Config | Secret, moment: Moment, cells: int, *, full: bool
     _pairs(sheet, "Labels", item.labels)
     command = command_line("docker", item.key.kind.value, "inspect", "--pretty", item.name)
     sheet.command(command)
-    compact = _common(item.key, moment, cells, ("created", ago(item.created, moment.now)))
+    compact = _common(item.key, ctx, cells, ("created", ago(item.created, ctx.now)))
     return Detail(item.name, sheet.lines, compact, command)
 
 

@@ -7,14 +7,14 @@ from backends.model.task import BEFORE_RUNNING
 from backends.quoting import command_line
 from backends.state.placement import why_pending
 from backends.state.relations import relations
-from backends.state.service_health import KEPT, task_word
+from backends.state.service_health import TASK_HISTORY, task_word
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
-from tui.details.errors import error_text, fingerprint, happened, last_words_block, last_words_rows
+from tui.details.errors import error_text, fingerprint, last_log_block, last_log_rows, state_time
 from tui.details.load import load_block, load_row
-from tui.details.phrases import restarts
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
-from tui.look.symbols import judged
-from tui.tables.spec import Detail, Moment
+from tui.details.spec_text import format_restart_policy
+from tui.look.symbols import health_state
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import age, ago, clock, duration
 from tui.text.fit import image_line, wrap
 from tui.text.span import Line, line
@@ -23,17 +23,17 @@ from tui.text.span import Line, line
 _PAST = 6
 
 
-def task_state(task: Task, moment: Moment) -> str:
+def task_state(task: Task, ctx: RenderContext) -> str:
     """State word of a task; during the restart delay it is ``waiting``."""
     if task.desired_state == "ready" and task.state in BEFORE_RUNNING:
         return "waiting"
-    return task_word(task, moment.snapshot.nodes.get(task.node_id))
+    return task_word(task, ctx.snapshot.nodes.get(task.node_id))
 
 
-def task_state_line(task: Task, moment: Moment) -> Line:
+def task_state_line(task: Task, ctx: RenderContext) -> Line:
     """``✗ failed``."""
-    word = task_state(task, moment)
-    return judged(word)
+    status = task_state(task, ctx)
+    return health_state(status)
 
 
 def slot_mates(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
@@ -46,41 +46,47 @@ def slot_mates(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
     return tuple(sorted(same, key=lambda t: t.created or 0.0, reverse=True))
 
 
-def note(task: Task, moment: Moment, told: str = "") -> str:
+def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
     """Note on a task that does not run and has no error of its own: when it starts, which attempt
     it is. ``told`` names the slot whose error is the same. Empty where there is nothing."""
     if task.is_over or task.state == "running" or task.error:
         return ""
-    before = [t for t in slot_mates(task, moment.snapshot) if t.failed and moment.now - happened(t) <= 600]
+    before = [t for t in slot_mates(task, ctx.snapshot) if t.failed and ctx.now - state_time(t) <= 600]
     parts: list[str] = []
-    service = moment.snapshot.services.get(task.service_id)
+    service = ctx.snapshot.services.get(task.service_id)
     if task.desired_state == "ready" and service is not None and task.created is not None:
         delay = service.restart.delay
-        left = min(task.created + delay - moment.now, delay)
+        left = min(task.created + delay - ctx.now, delay)
         if left > 0:
             parts.append(f"starts in {duration(left)}, restart delay {duration(delay)}")
     if before:
         same = len({fingerprint(error_text(t)) for t in before}) == 1
-        ended = f" with the error of {told}" if told else " with the same error" if same and len(before) > 1 else ""
+        ended = (
+            f" with the error of {same_error_as}"
+            if same_error_as
+            else " with the same error"
+            if same and len(before) > 1
+            else ""
+        )
         what = "the previous one failed" if len(before) == 1 else f"the previous {len(before)} failed"
-        number = f"attempt {len(before) + 1}; " if len(before) < KEPT else "at least "
+        number = f"attempt {len(before) + 1}; " if len(before) < TASK_HISTORY else "at least "
         parts.append(f"{number}{what}{ended}")
     return "; ".join(parts) or task.message
 
 
-def task_detail(task: Task, moment: Moment, cells: int, *, full: bool = False) -> Detail:
+def task_detail(task: Task, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """The description of a task at a width; ``full`` for its own page."""
-    name = relations(moment.snapshot).task_name(task)
-    sheet = Sheet(moment, cells, full=full)
-    node = moment.snapshot.nodes.get(task.node_id)
-    service = moment.snapshot.services.get(task.service_id)
-    sheet.fact(
-        "state", task_state_line(task, moment), f", desired {task.desired_state}", (_since(task, moment), "muted")
-    )
-    here = "this node" if task.node_id and task.node_id == moment.snapshot.node_id else ""
+    name = relations(ctx.snapshot).task_name(task)
+    sheet = Sheet(ctx, cells, full=full)
+    node = ctx.snapshot.nodes.get(task.node_id)
+    service = ctx.snapshot.services.get(task.service_id)
+    sheet.fact("state", task_state_line(task, ctx), f", desired {task.desired_state}", (_since(task, ctx), "muted"))
+    local_note = "this node" if task.node_id and task.node_id == ctx.snapshot.node_id else ""
     sheet.fact(
         "node",
-        spaced(node.name if node else task.node_id[:12] or "none yet", (node.address if node else "", "muted"), here),
+        spaced(
+            node.name if node else task.node_id[:12] or "none yet", (node.address if node else "", "muted"), local_note
+        ),
     )
     sheet.fact("image", image_line(short_image(task.image)))
     sheet.fact("exit", exit_line(task))
@@ -89,21 +95,21 @@ def task_detail(task: Task, moment: Moment, cells: int, *, full: bool = False) -
         sheet.fact("container", task.container_id if full else task.container_id[:12], pid)
     sheet.fact("task", task.id)
     if full:
-        sheet.fact("created", ago(task.created, moment.now))
+        sheet.fact("created", ago(task.created, ctx.now))
     _error(sheet, task, service is not None and service.previous_image not in ("", service.image))
     load_block(sheet, task.key)
     _addresses(sheet, task)
     sheet.traffic(task.key)
     _slot(sheet, task)
     if service is not None:
-        sheet.fact("restart", restarts(service.restart, service.is_job))
+        sheet.fact("restart", format_restart_policy(service.restart, service.is_job))
     command = command_line("docker inspect", task.id)
     sheet.command(command)
-    return Detail(name, sheet.lines, _compact(task, moment, cells), command)
+    return Detail(name, sheet.lines, _compact(task, ctx, cells), command)
 
 
-def _since(task: Task, moment: Moment) -> str:
-    return f"   for {age(task.since, moment.now)}" if task.since is not None else ""
+def _since(task: Task, ctx: RenderContext) -> str:
+    return f"   for {age(task.since, ctx.now)}" if task.since is not None else ""
 
 
 def exit_line(task: Task) -> Line:
@@ -116,37 +122,37 @@ def exit_line(task: Task) -> Line:
 def _error(sheet: Sheet, task: Task, changed: bool) -> None:
     text = error_text(task)
     if text:
-        sheet.head("Error", clock(happened(task) or None, sheet.moment.now))
+        sheet.head("Error", clock(state_time(task) or None, sheet.ctx.now))
         pending = task.state == "pending"
-        sheet.words(text, "warn" if pending else "err" if not task.is_over or task.failed else "")
-    last_words_block(sheet, [task])
-    said = cause(task, sheet.moment.snapshot)
-    if said and task.failed:
+        sheet.verbatim(text, "warn" if pending else "err" if not task.is_over or task.failed else "")
+    last_log_block(sheet, [task])
+    explanation = explain_failure(task, sheet.ctx.snapshot)
+    if explanation and task.failed:
         sheet.head("Explanation")
-        sheet.text(said)
-    others = running_before(task, sheet.moment)
+        sheet.text(explanation)
+    others = previous_image_note(task, sheet.ctx)
     if task.failed and others and changed:
         sheet.text(others)
-        service = sheet.moment.snapshot.services.get(task.service_id)
+        service = sheet.ctx.snapshot.services.get(task.service_id)
         if service is not None:
             sheet.text(("to undo it  ", "muted"), command_line("docker service rollback", service.name), hang=2)
     if task.state == "pending":
-        why = why_pending(task, sheet.moment.snapshot)
+        why = why_pending(task, sheet.ctx.snapshot)
         if why is not None and not why.fitting:
-            sheet.head("Reason", ((sheet.moment.hint("w"), "strong bold"), (" in full", "muted")))
+            sheet.head("Reason", ((sheet.ctx.hint("w"), "strong bold"), (" in full", "muted")))
             sheet.text(why.summary)
             for index, remedy in enumerate(why.remedies, 1):
                 sheet.text((f"{index}  ", "muted"), remedy.text, hang=3)
                 sheet.text((remedy.command, "muted"), indent=3, hang=2)
-    elif note(task, sheet.moment):
+    elif note(task, sheet.ctx):
         sheet.head("Now")
-        sheet.text(note(task, sheet.moment))
+        sheet.text(note(task, sheet.ctx))
 
 
 #: Seconds between the kernel's kill and the end of the task, at most.
-_KILLED = 30.0
+_OOM_WINDOW = 30.0
 #: Part of an engine's error, and its explanation. Sources: runc's and the engine's own messages.
-_MEANINGS: tuple[tuple[str, str], ...] = (
+_EXPLANATIONS: tuple[tuple[str, str], ...] = (
     ("permission denied: unknown", "The command exists in the image but is not executable."),
     ("no such file or directory: unknown", "The command does not exist in the image."),
     ("executable file not found in", "The command is not in the image, or not on its PATH."),
@@ -166,27 +172,27 @@ _MEANINGS: tuple[tuple[str, str], ...] = (
 )
 
 
-def cause(task: Task, snapshot: Snapshot) -> str:
+def explain_failure(task: Task, snapshot: Snapshot) -> str:
     """Explanation of a failure, as ``meaning``; the kernel's own word comes first."""
     killed = snapshot.killed.get(task.service_id, 0.0)
-    if task.exit_code == 137 and abs(killed - happened(task)) < _KILLED:
+    if task.exit_code == 137 and abs(killed - state_time(task)) < _OOM_WINDOW:
         return "The kernel killed it: it needed more memory than its limit."
-    return meaning(error_text(task), task.exit_code)
+    return explain_error(error_text(task), task.exit_code)
 
 
-def meaning(text: str, exit_code: int | None) -> str:
+def explain_error(text: str, exit_code: int | None) -> str:
     """Explanation of an error in a sentence; empty where there is none."""
-    for piece, said in _MEANINGS:
-        if piece in text:
+    for fragment, explanation in _EXPLANATIONS:
+        if fragment in text:
             if exit_code == 137:
-                return f"{said} Exit 137 is SIGKILL: often too little memory."
-            return said
+                return f"{explanation} Exit 137 is SIGKILL: often too little memory."
+            return explanation
     return "SIGKILL: often too little memory, or it did not stop in time." if exit_code == 137 else ""
 
 
-def running_before(task: Task, moment: Moment) -> str:
+def previous_image_note(task: Task, ctx: RenderContext) -> str:
     """``Slot 1 still runs shop/worker:1.9.``: a sister task that runs another image; empty where none does."""
-    for other in relations(moment.snapshot).tasks_of(task.service_id):
+    for other in relations(ctx.snapshot).tasks_of(task.service_id):
         if other.state == "running" and other.image != task.image and other.image:
             where = f"Slot {other.slot}" if other.slot else "Another node"
             return f"{where} still runs {short_image(other.image)}."
@@ -194,12 +200,12 @@ def running_before(task: Task, moment: Moment) -> str:
 
 
 def _addresses(sheet: Sheet, task: Task) -> None:
-    known = relations(sheet.moment.snapshot)
+    related = relations(sheet.ctx.snapshot)
     rows: list[tuple[Line, ...]] = []
     for attached in task.networks:
-        network = known.network(attached.network_id)
+        network = related.network(attached.network_id)
         name = attached.network_name or (network.name if network else attached.network_id[:12])
-        others = len(known.services_on(network)) - 1 if network is not None else 0
+        others = len(related.services_on(network)) - 1 if network is not None else 0
         with_ = f"with {others} other service{'s' if others != 1 else ''}" if others > 0 else ""
         rows.append((line(name), line(", ".join(attached.addresses)), ((with_, "muted"),)))
     if rows:
@@ -207,44 +213,44 @@ def _addresses(sheet: Sheet, task: Task) -> None:
 
 
 def _slot(sheet: Sheet, task: Task) -> None:
-    moment = sheet.moment
-    mates = slot_mates(task, moment.snapshot)
+    ctx = sheet.ctx
+    mates = slot_mates(task, ctx.snapshot)
     if not mates:
         return
-    failures = sum(1 for t in (task, *mates) if t.failed and moment.now - happened(t) <= 600)
-    kept = f"{failures} failures in 10 min" if failures else ""
+    failures = sum(1 for t in (task, *mates) if t.failed and ctx.now - state_time(t) <= 600)
+    summary = f"{failures} failures in 10 min" if failures else ""
     title = "Earlier in this slot" if task.slot else "Earlier on this node"
-    sheet.head(title, kept)
+    sheet.head(title, summary)
     for other in mates if sheet.full else mates[:_PAST]:
         text = error_text(other)
         same = text and fingerprint(text) == fingerprint(error_text(task))
-        word = task_state(other, moment)
+        status = task_state(other, ctx)
         row = spaced(
-            (f"{age(other.since, moment.now):>4}", "muted"),
-            judged(word),
+            (f"{age(other.since, ctx.now):>4}", "muted"),
+            health_state(status),
             (short_image(other.image) if other.image != task.image else "", "muted"),
             ("same error" if same else "", "muted"),
             gap=2,
         )
         sheet.text(row)
         if text and not same:
-            sheet.words(text, "muted", indent=6)
+            sheet.verbatim(text, "muted", indent=6)
     if not sheet.full:
         sheet.more(len(mates) - _PAST)
 
 
-def _compact(task: Task, moment: Moment, cells: int) -> tuple[Line, ...]:
+def _compact(task: Task, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     rows: list[Line] = []
     text = error_text(task)
     if text:
         rows += [((row, "err" if task.failed else "warn"),) for row in wrap(text, cells, limit=3)]
-        said = cause(task, moment.snapshot)
-        rows += last_words_rows(task, moment, cells) or [((row, ""),) for row in wrap(said, cells, limit=1)]
-    elif note(task, moment):
-        rows += [((row, ""),) for row in wrap(note(task, moment), cells, limit=2)]
-    node = moment.snapshot.nodes.get(task.node_id)
+        explanation = explain_failure(task, ctx.snapshot)
+        rows += last_log_rows(task, ctx, cells) or [((row, ""),) for row in wrap(explanation, cells, limit=1)]
+    elif note(task, ctx):
+        rows += [((row, ""),) for row in wrap(note(task, ctx), cells, limit=2)]
+    node = ctx.snapshot.nodes.get(task.node_id)
     where = node.name if node else task.node_id[:12] or "none yet"
-    rows.append(one_row("state", task_state_line(task, moment), f", desired {task.desired_state}", cells=cells))
+    rows.append(one_row("state", task_state_line(task, ctx), f", desired {task.desired_state}", cells=cells))
     rows.append(one_row("node", spaced(where, labelled("container", task.container_id[:12] or "none")), cells=cells))
     rows.append(
         one_row(
@@ -253,8 +259,10 @@ def _compact(task: Task, moment: Moment, cells: int) -> tuple[Line, ...]:
             cells=cells,
         )
     )
-    if load := load_row(moment, task.key, cells):
+    if load := load_row(ctx, task.key, cells):
         rows.append(load)
-    places = [f"{a.network_name or a.network_id[:12]} {listing([host(x) for x in a.addresses])}" for a in task.networks]
-    rows.append(one_row("networks", "; ".join(places) or "none", cells=cells))
+    attachments = [
+        f"{a.network_name or a.network_id[:12]} {listing([host(x) for x in a.addresses])}" for a in task.networks
+    ]
+    rows.append(one_row("networks", "; ".join(attachments) or "none", cells=cells))
     return tuple(rows[:6])

@@ -5,85 +5,85 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.state.wording import listing, plural
-from backends.trace.report import Hop, Report, Result, Try, Verdict
+from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 from tui.details.sheet import Sheet, spaced
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, fit, line_width, width, wrap
 from tui.text.span import Line, line
 
-_SIGNS = {Result.PASS: ("ok", "ok"), Result.FAIL: ("fail", "err"), Result.UNKNOWN: ("unknown", "muted")}
+_SIGNS = {HopResult.PASS: ("ok", "ok"), HopResult.FAIL: ("fail", "err"), HopResult.UNKNOWN: ("unknown", "muted")}
 _VERDICTS = {
-    Verdict.REACHED: ("ok", "ok", "reached"),
-    Verdict.BLOCKED: ("fail", "err", "cannot reach"),
-    Verdict.UNKNOWN: ("unknown", "warn", "not known"),
+    TraceVerdict.REACHED: ("ok", "ok", "reached"),
+    TraceVerdict.BLOCKED: ("fail", "err", "cannot reach"),
+    TraceVerdict.UNKNOWN: ("unknown", "warn", "not known"),
 }
 #: Cells of the labels above the way.
 _LABEL = 8
 #: Other ways that are listed.
-_MOST = 12
+_MAX_OTHER_PATHS = 12
 
 
-def trace_lines(report: Report, moment: Moment, cells: int) -> Sequence[Line]:
+def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Lays a report out at a width."""
-    sheet, fault = Sheet(moment, cells, label=_LABEL), report.fault
-    sign, tone, word = _VERDICTS[report.verdict]
-    sheet.text((f"{sym(sign)} {word}", f"{tone} bold"), "  ", (report.sentence, "strong bold"), hang=2)
+    sheet, fault = Sheet(ctx, cells, label=_LABEL), report.fault
+    sign, tone, label = _VERDICTS[report.verdict]
+    sheet.text((f"{sym(sign)} {label}", f"{tone} bold"), "  ", (report.message, "strong bold"), hang=2)
     if fault is not None:
         sheet.fact("cause", fault.cause.value)
-        if fault.mend:
-            on = line(("   on ", "muted"), fault.mend_on) if fault.mend_on else line()
-            copies = line("   ", (moment.hint("c"), "strong bold"), (" copies", "muted"))
-            sheet.fact("mend", (fault.mend, "accent"), on, copies)
+        if fault.fix:
+            on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
+            copy_hint = line("   ", (ctx.hint("c"), "strong bold"), (" copies", "muted"))
+            sheet.fact("mend", (fault.fix, "accent"), on, copy_hint)
     sheet.fact("also", report.also)
     sheet.gap()
     sheet.rows += _drawing(report.first, cells)
-    counts = [sum(hop.result is result for hop in report.first.hops) for result in Result]
-    words = (
+    counts = [sum(hop.result is result for hop in report.first.hops) for result in HopResult]
+    summary = (
         f"{counts[0]} pass",
         f"{counts[1]} fails" if counts[1] else "",
         f"{counts[2]} unknown" if counts[2] else "",
     )
-    sheet.head("Hops", ", ".join(filter(None, words)))
+    sheet.head("Hops", ", ".join(filter(None, summary)))
     names = max((width(hop.name) for hop in report.first.hops), default=0)
     for number, hop in enumerate(report.first.hops, 1):
         sheet.rows += _hop(number, hop, names, cells)
-    _others(sheet, report)
+    _other_paths(sheet, report)
     _tested(sheet, report)
     return sheet.lines
 
 
-def _drawing(way: Try, cells: int) -> list[Line]:
+def _drawing(path: TracedPath, cells: int) -> list[Line]:
     """Draws the way: a sign for each hop, the line broken behind the one that fails."""
-    room = cells - width(way.source) - width(way.target) - 4
-    step = min(12, (room - len(way.hops)) // (len(way.hops) + 1))
-    if step < 2 or not way.hops:
+    room = cells - width(path.source) - width(path.target) - 4
+    step = min(12, (room - len(path.hops)) // (len(path.hops) + 1))
+    if step < 2 or not path.hops:
         return []
-    out: list[tuple[str, str]] = [(way.source, "strong bold"), (" ├", "line")]
+    out: list[tuple[str, str]] = [(path.source, "strong bold"), (" ├", "line")]
     broken = False
-    for hop in way.hops:
+    for hop in path.hops:
         sign, tone = _SIGNS[hop.result]
         out += [((sym("gap") if broken else sym("heavy")) * step, "line" if broken else "muted"), (sym(sign), tone)]
-        broken = broken or hop.result is Result.FAIL
+        broken = broken or hop.result is HopResult.FAIL
     out += [((sym("gap") if broken else sym("heavy")) * step, "line" if broken else "muted"), ("┤ ", "line")]
-    return [cut_line((*out, (way.target, "strong bold")), cells)]
+    return [cut_line((*out, (path.target, "strong bold")), cells)]
 
 
-def _hop(number: int, hop: Hop, names: int, cells: int) -> list[Line]:
+def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
     """One row where the hop is well; else all of its evidence."""
     sign, tone = _SIGNS[hop.result]
-    word = (f"{hop.result.value:<7}", tone if tone == "err" else "muted")
+    status = (f"{hop.result.value:<7}", tone if tone == "err" else "muted")
     head = line(
         f"{number:>2} ",
         (sym(sign), tone),
         " ",
-        word,
+        status,
         " ",
         *fit(((hop.name, "bold" if tone == "err" else ""),), names),
         " ",
     )
     room = cells - line_width(head)
-    if hop.result is Result.PASS:
+    if hop.result is HopResult.PASS:
         time = f"{hop.ms:.1f} ms" if hop.ms and width(hop.evidence) + 10 <= room else ""
         return [line(head, *cut_line(spaced(hop.evidence, (time, "muted")), room))]
     pad = " " * line_width(head)
@@ -92,30 +92,32 @@ def _hop(number: int, hop: Hop, names: int, cells: int) -> list[Line]:
     return [line(head if index == 0 else pad, row) for index, row in enumerate(rows)]
 
 
-def _others(sheet: Sheet, report: Report) -> None:
+def _other_paths(sheet: Sheet, report: TraceReport) -> None:
     """Lists the ways between the other replicas, the worst first: that narrows it down."""
-    others = report.tries[1:]
+    others = report.paths[1:]
     if not others:
         return
     sheet.head("Other ways", plural(len(others), "way"))
-    for one in others[:_MOST]:
-        sign, tone, word = _VERDICTS[one.verdict]
-        why = one.fault.sentence if one.fault is not None and one.fault.sentence != report.sentence else ""
-        same = "the same" if one.fault is not None and not why else why
+    for path in others[:_MAX_OTHER_PATHS]:
+        sign, tone, label = _VERDICTS[path.verdict]
+        why = path.fault.message if path.fault is not None and path.fault.message != report.message else ""
+        same = "the same" if path.fault is not None and not why else why
         sheet.rows.append(
             cut_line(
-                spaced(line((sym(sign), tone), f" {one.source} {sym('to')} {one.target}"), word, same), sheet.cells
+                spaced(line((sym(sign), tone), f" {path.source} {sym('to')} {path.target}"), label, same), sheet.cells
             )
         )
-    sheet.more(len(others) - _MOST)
+    sheet.more(len(others) - _MAX_OTHER_PATHS)
 
 
-def _tested(sheet: Sheet, report: Report) -> None:
+def _tested(sheet: Sheet, report: TraceReport) -> None:
     """Tells how the nodes were entered, and what would allow the rest."""
     sheet.gap()
-    names = sheet.moment.snapshot.node_name
-    entered = [f"{names(one.node_id) or 'this machine'} ({one.way})" for one in report.nodes if one.way is not None]
-    sheet.fact("tested", (f"on {listing(entered, 8)}" if entered else "", "muted"))
-    for one in report.nodes:
-        if one.way is None:
-            sheet.fact("not on", (f"{names(one.node_id)}: {one.why}", "warn"))
+    names = sheet.ctx.snapshot.node_name
+    probed = [
+        f"{names(one.node_id) or 'this machine'} ({one.method})" for one in report.nodes if one.method is not None
+    ]
+    sheet.fact("tested", (f"on {listing(probed, 8)}" if probed else "", "muted"))
+    for node in report.nodes:
+        if node.method is None:
+            sheet.fact("not on", (f"{names(node.node_id)}: {node.why}", "warn"))

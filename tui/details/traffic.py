@@ -11,19 +11,19 @@ from backends.quoting import command_line
 from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.wording import listing
-from backends.traffic.flow import Flow, Listener, Party, Traffic, Via
-from backends.traffic.unused import Unmet, is_up, unused
+from backends.traffic.flow import Flow, ListeningPort, Party, Traffic, Via
+from backends.traffic.unused import UnusedDependency, is_up, unused
 from tui.details.container import container_name
 from tui.details.overview.swarm import flow as on_rows
 from tui.details.sheet import LABEL, Sheet, one_row, spaced
 from tui.look.symbols import sym
-from tui.tables.spec import Detail, Moment
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import clock, plural
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
 
 #: How a connection reached its target, in words.
-_WAYS = {
+_VIA_LABELS = {
     Via.TASK: "task address",
     Via.VIP: "virtual address",
     Via.MESH: "routing mesh",
@@ -31,16 +31,18 @@ _WAYS = {
     Via.BRIDGE: "node's bridge",
 }
 #: Silent neighbours are listed where they are no more than this; rows of a list inside a description.
-_FEW, _MOST = 8, 6
+_MAX_IDLE, _MAX_ROWS = 8, 6
 
 # Sides
 
 
 def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
     """The sides of connections that an object stands for: a task and its container are one, a node is all on it."""
-    known, task, container = relations(snapshot), snapshot.tasks.get(key.id), snapshot.containers.get(key.id)
+    related, task, container = relations(snapshot), snapshot.tasks.get(key.id), snapshot.containers.get(key.id)
     if key.kind is Kind.NODE:
-        return frozenset({key, *(t.key for t in known.tasks_on(key.id)), *(c.key for c in known.containers_on(key.id))})
+        return frozenset(
+            {key, *(t.key for t in related.tasks_on(key.id)), *(c.key for c in related.containers_on(key.id))}
+        )
     if task is not None:
         return frozenset({key, Key(Kind.CONTAINER, task.container_id)})
     return frozenset({key, Key(Kind.TASK, container.task_id)} if container is not None else {key})
@@ -48,8 +50,8 @@ def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
 
 def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
     """The service that a task or container runs for, else the side itself."""
-    found = None if side is None else snapshot.tasks.get(side.id) or snapshot.containers.get(side.id)
-    return Key(Kind.SERVICE, found.service_id) if found is not None and found.service_id else side
+    workload = None if side is None else snapshot.tasks.get(side.id) or snapshot.containers.get(side.id)
+    return Key(Kind.SERVICE, workload.service_id) if workload is not None and workload.service_id else side
 
 
 # Rows
@@ -68,7 +70,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
     fault: bool = False
 
     @property
-    def talks(self) -> bool:
+    def has_traffic(self) -> bool:
         """Whether there were connections."""
         return bool(self.flow.now or self.flow.recent)
 
@@ -95,9 +97,9 @@ def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterat
             yield _pair((1, "Talks to"), flow, flow.called)
     yield from _listeners(traffic, snapshot, of, own)
     service = service_of(of, snapshot)
-    found = snapshot.services.get(service.id) if traffic.since and service is not None else None
-    if found is not None and is_up(found):
-        yield from _silent(traffic, snapshot, found, own)
+    owner = snapshot.services.get(service.id) if traffic.since and service is not None else None
+    if owner is not None and is_up(owner):
+        yield from _idle_neighbours(traffic, snapshot, owner, own)
 
 
 def _pair(
@@ -108,12 +110,14 @@ def _pair(
         party.key.id if party.key else party.address or party.name for party in (flow.caller, flow.called)
     )
     key = Key(Kind.ENGINE, f"{part}/{caller}/{called}/{flow.port}/{flow.protocol}/{flow.network}/{flow.via}")
-    return TrafficRow(key=key, part=part, flow=flow, other=other, how=_way(flow) if how is None else how, fault=fault)
+    return TrafficRow(
+        key=key, part=part, flow=flow, other=other, how=_via_label(flow) if how is None else how, fault=fault
+    )
 
 
-def _way(flow: Flow) -> str:
+def _via_label(flow: Flow) -> str:
     """How the connections reach the called one."""
-    return "to the outside" if flow.called.key is None else _WAYS[flow.via]
+    return "to the outside" if flow.called.key is None else _VIA_LABELS[flow.via]
 
 
 def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key]) -> Iterator[TrafficRow]:
@@ -121,13 +125,13 @@ def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key
     callers: dict[tuple[Key | None, int, str], list[str]] = {}
     for flow in traffic.flows:
         callers.setdefault((flow.called.key, flow.port, flow.protocol), []).append(_name(flow.caller))
-    ports: dict[tuple[Key, int, str, str], Listener] = {}
-    for one in traffic.listeners:
-        if one.container in own or service_of(one.container, snapshot) == of:
-            side = of if of.kind is not Kind.NODE else one.container
-            ports[side, one.port, one.protocol, one.where] = one
-    for (side, port, protocol, name), one in ports.items():
-        sides = sides_of(one.container, snapshot) | {of}
+    ports: dict[tuple[Key, int, str, str], ListeningPort] = {}
+    for listener in traffic.listeners:
+        if listener.container in own or service_of(listener.container, snapshot) == of:
+            side = of if of.kind is not Kind.NODE else listener.container
+            ports[side, listener.port, listener.protocol, listener.where] = listener
+    for (side, port, protocol, name), listener in ports.items():
+        sides = sides_of(listener.container, snapshot) | {of}
         names = dict.fromkeys(caller for each in sides for caller in callers.get((each, port, protocol), ()))
         how = f"by {listing(list(names))}" if names else "no call seen"
         container = snapshot.containers.get(side.id)
@@ -135,19 +139,21 @@ def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key
         where = Party(name=name)
         flow = Flow(caller=where, called=called, port=port, protocol=protocol)
         other = Party(key=side, name=name)
-        yield _pair((2, "Listens on"), flow, other, "unreachable" if one.loopback else how, one.loopback)
+        yield _pair((2, "Listens on"), flow, other, "unreachable" if listener.loopback else how, listener.loopback)
 
 
-def _silent(traffic: Traffic, snapshot: Snapshot, service: Service, own: frozenset[Key]) -> Iterator[TrafficRow]:
+def _idle_neighbours(
+    traffic: Traffic, snapshot: Snapshot, service: Service, own: frozenset[Key]
+) -> Iterator[TrafficRow]:
     """Services on the same networks that it had no connection with, where they are few."""
     sides = ((flow.caller.key, flow.called.key) for flow in traffic.flows)
-    met = {service_of(side, snapshot) for both in sides if not own.isdisjoint(both) for side in both}
+    peers = {service_of(side, snapshot) for both in sides if not own.isdisjoint(both) for side in both}
     near = relations(snapshot).reaches(service)
-    silent = [one for one in near if is_up(one.service) and one.service.key not in met]
+    idle = [one for one in near if is_up(one.service) and one.service.key not in peers]
     ports = {service_of(one.container, snapshot): one for one in reversed(traffic.listeners) if not one.loopback}
-    for one in silent if len(silent) <= _FEW else ():
-        other = Party(key=one.service.key, name=one.service.name)
-        port, network = ports.get(other.key), listing([network.name for network in one.networks])
+    for neighbour in idle if len(idle) <= _MAX_IDLE else ():
+        other = Party(key=neighbour.service.key, name=neighbour.service.name)
+        port, network = ports.get(other.key), listing([network.name for network in neighbour.networks])
         number, protocol = (port.port, port.protocol) if port else (0, "tcp")
         flow = Flow(caller=Party(name=service.name), called=other, port=number, protocol=protocol, network=network)
         yield _pair((3, "Could talk to, no connection seen"), flow, other, "" if port else "no port seen")
@@ -156,73 +162,74 @@ def _silent(traffic: Traffic, snapshot: Snapshot, service: Service, own: frozens
 # Descriptions
 
 
-def row_detail(row: TrafficRow, moment: Moment, cells: int) -> Detail:
+def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
     """The description of a row; among all pairs of the swarm, first what nobody uses."""
-    sheet = Sheet(moment, cells)
+    sheet = Sheet(ctx, cells)
     compact: tuple[Line, ...] = ()
     caller, called, title = row.names
-    if row.talks:
+    if row.has_traffic:
         title = f"{caller} {sym('to')} {called}"
-    traffic = moment.traffic(False)
+    traffic = ctx.traffic(False)
     if not row.part and traffic is not None:
-        compact = _quiet_rows(traffic, moment, cells)
-        _quiet(sheet, traffic)
+        compact = _unused_rows(traffic, ctx, cells)
+        _unused_block(sheet, traffic)
         sheet.head(title)
         title = "Never met, never called"
-    if row.talks:
-        held = _of_pair(sheet, row.flow)
+    if row.has_traffic:
+        per_task = _pair_facts(sheet, row.flow)
         facts = sheet.lines[:4]
-        compact = compact or (*facts, *(one_row(side, words, cells=cells, width=LABEL) for side, words in held))
+        compact = compact or (*facts, *(one_row(side, words, cells=cells, width=LABEL) for side, words in per_task))
     else:
         sheet.fact("port", f"{row.flow.port}/{row.flow.protocol}" if row.flow.port else "")
         sheet.fact("over", row.flow.network)
         sheet.fact("", "no other container can reach it" if row.fault else row.how)
     name = called if row.flow.called.key else caller
-    command = command_line("dnet-tui flows", name, "--tasks") if row.talks else ""
+    command = command_line("dnet-tui flows", name, "--tasks") if row.has_traffic else ""
     sheet.command(command)
     return Detail(title, sheet.lines, compact, command)
 
 
-def _of_pair(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
+def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
     """Connections of a pair, and the tasks that hold them; these are returned in short."""
     sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
     sheet.fact("in 5 min", plural(flow.recent, "connection"))
-    network = relations(sheet.moment.snapshot).network(flow.network) if flow.network else None
+    network = relations(sheet.ctx.snapshot).network(flow.network) if flow.network else None
     # One of a node may have the name of another node's.
     subnets = ", ".join(network.subnets) if network and network.is_swarm else ""
     sheet.fact("over", spaced(flow.network, (subnets, "muted")))
-    sheet.fact("through", _way(flow))
+    sheet.fact("through", _via_label(flow))
     short = []
-    for title, held in zip(("callers", "called"), _holders(flow, sheet.moment), strict=True):
-        if not held:
+    for title, counts in zip(("callers", "called"), _holders(flow, sheet.ctx), strict=True):
+        if not counts:
             continue
-        total, (busiest, most) = sum(held.values()), held.most_common(1)[0]
+        total, (busiest, peak) = sum(counts.values()), counts.most_common(1)[0]
         # One has more than three times as many as the others have, and not by chance.
-        lopsided = total >= 4 * len(held) and most * (len(held) - 1) > 3 * (total - most)
+        lopsided = total >= 4 * len(counts) and peak * (len(counts) - 1) > 3 * (total - peak)
         rows = [
-            (name, line((str(now), "warn" if lopsided and name == busiest else ""))) for name, now in held.most_common()
+            (name, line((str(now), "warn" if lopsided and name == busiest else "")))
+            for name, now in counts.most_common()
         ]
         short.append((title, spaced(*(line((f"{name} ", "muted"), now) for name, now in rows), gap=2)))
-        sheet.grid((title.capitalize(), "connections now"), rows[:_MOST], "lr", "m")
-        sheet.more(len(rows) - _MOST)
+        sheet.grid((title.capitalize(), "connections now"), rows[:_MAX_ROWS], "lr", "m")
+        sheet.more(len(rows) - _MAX_ROWS)
         if lopsided:
-            sheet.text((f"{sym('look')} ", "warn"), f"{100 * most // total} % of them are held by {busiest}", hang=2)
+            sheet.text((f"{sym('look')} ", "warn"), f"{100 * peak // total} % of them are held by {busiest}", hang=2)
     return short
 
 
-def _holders(flow: Flow, moment: Moment) -> tuple[Counter[str], Counter[str]]:
+def _holders(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
     """The tasks of callers and called ones, with the open connections of each; none where it is about single tasks."""
-    traffic, found = moment.traffic(True), (Counter[str](), Counter[str]())
+    traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
-        pairs = _BY_SERVICE.get((traffic,), lambda: _by_service(traffic, moment.snapshot))
-        for one in pairs.get(_Pair(flow.caller.key, flow.called.key, flow.port, flow.network, flow.via), ()):
-            for counts, party in zip(found, (one.caller, one.called), strict=True):
-                counts[_name(party)] += one.now
-    return found
+        pairs = _BY_SERVICE.get((traffic,), lambda: _by_service(traffic, ctx.snapshot))
+        for task_flow in pairs.get(_PeerPair(flow.caller.key, flow.called.key, flow.port, flow.network, flow.via), ()):
+            for counts, party in zip(counters, (task_flow.caller, task_flow.called), strict=True):
+                counts[_name(party)] += task_flow.now
+    return counters
 
 
-class _Pair(NamedTuple):
+class _PeerPair(NamedTuple):
     """What the connections of a row have in common."""
 
     caller: Key | None
@@ -232,88 +239,88 @@ class _Pair(NamedTuple):
     via: Via
 
 
-def _by_service(traffic: Traffic, snapshot: Snapshot) -> dict[_Pair, list[Flow]]:
+def _by_service(traffic: Traffic, snapshot: Snapshot) -> dict[_PeerPair, list[Flow]]:
     """Open connections between tasks, by their services."""
-    found = defaultdict[_Pair, list[Flow]](list)
-    for one in traffic.flows:
-        if one.now:
-            sides = service_of(one.caller.key, snapshot), service_of(one.called.key, snapshot)
-            found[_Pair(*sides, one.port, one.network, one.via)].append(one)
-    return found
+    grouped = defaultdict[_PeerPair, list[Flow]](list)
+    for flow in traffic.flows:
+        if flow.now:
+            sides = service_of(flow.caller.key, snapshot), service_of(flow.called.key, snapshot)
+            grouped[_PeerPair(*sides, flow.port, flow.network, flow.via)].append(flow)
+    return grouped
 
 
-_BY_SERVICE: Memo[dict[_Pair, list[Flow]]] = Memo()
+_BY_SERVICE: Memo[dict[_PeerPair, list[Flow]]] = Memo()
 
 
-def _quiet(sheet: Sheet, traffic: Traffic) -> None:
+def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
     """Services that never met, ports that nobody called, networks that nobody used."""
-    known = relations(sheet.moment.snapshot)
-    found = unused(traffic, sheet.moment.snapshot)
-    for unmet in found.unmet[:_MOST]:
+    related = relations(sheet.ctx.snapshot)
+    report = unused(traffic, sheet.ctx.snapshot)
+    for unmet in report.dependencies[:_MAX_ROWS]:
         sheet.text(_unmet(unmet), hang=2)
-        shared = next((network.name for network in known.networks_of(unmet.called) if not network.ingress), "")
-        if unmet.apart and shared:
+        shared = next((network.name for network in related.networks_of(unmet.called) if not network.ingress), "")
+        if unmet.no_shared_network and shared:
             command = command_line("docker service update --network-add", shared, unmet.caller.name)
             sheet.text(("to connect them  ", "muted"), command, indent=2, hang=2)
-    sheet.more(len(found.unmet) - _MOST)
-    since = f"since {clock(traffic.since, sheet.moment.now)}"
-    if found.ports:
+    sheet.more(len(report.dependencies) - _MAX_ROWS)
+    since = f"since {clock(traffic.since, sheet.ctx.now)}"
+    if report.ports:
         sheet.head("Ports nobody called", since)
-        for port in found.ports[: 2 * _MOST]:
+        for port in report.ports[: 2 * _MAX_ROWS]:
             where = "   published, not called there" if port.published else ""
             where = "   127.0.0.1 only: nobody can" if port.loopback else where
             sheet.text(f"{port.port:<6}", port.name, (where, "muted"), hang=6)
-        sheet.more(len(found.ports) - 2 * _MOST)
-    if found.networks:
+        sheet.more(len(report.ports) - 2 * _MAX_ROWS)
+    if report.networks:
         sheet.head("Networks nobody used", since)
-        for network in found.networks[:_MOST]:
-            names = listing([one.name for one in known.services_on(network)])
+        for network in report.networks[:_MAX_ROWS]:
+            names = listing([one.name for one in related.services_on(network)])
             sheet.text(network.name, (f"   {names or 'no service is on it'}", "muted"), hang=2)
-        sheet.more(len(found.networks) - _MOST)
+        sheet.more(len(report.networks) - _MAX_ROWS)
 
 
-def _quiet_rows(traffic: Traffic, moment: Moment, cells: int) -> tuple[Line, ...]:
+def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     """The same in at most six rows."""
-    found = unused(traffic, moment.snapshot)
-    rows = [cut_line(_unmet(one), cells) for one in found.unmet]
+    report = unused(traffic, ctx.snapshot)
+    rows = [cut_line(_unmet(one), cells) for one in report.dependencies]
     if len(rows) > 4:
         rows[3:] = [line((f"{len(rows) - 3} more", "muted"))]
     ports = [
         line(
-            (f"{sym('look')} " * one.loopback, "warn"),
-            f"{one.port} ",
-            (one.name, "muted"),
-            " 127.0.0.1 only" * one.loopback,
+            (f"{sym('look')} " * port.loopback, "warn"),
+            f"{port.port} ",
+            (port.name, "muted"),
+            " 127.0.0.1 only" * port.loopback,
         )
-        for one in found.ports
+        for port in report.ports
     ]
-    for label, items in (("ports", ports), ("networks", [line(one.name) for one in found.networks])):
+    for label, items in (("ports", ports), ("networks", [line(one.name) for one in report.networks])):
         if items:
             rows.append(one_row(label, *on_rows(items, cells - 10, 1), cells=cells))
     return tuple(rows) or (line(("Everybody that is named in an environment was called.", "muted")),)
 
 
-def _unmet(one: Unmet) -> Line:
+def _unmet(unmet: UnusedDependency) -> Line:
     """``▲ shop_web names shop_redis in CACHE, but they share no network``."""
-    sign = (f"{sym('look')} ", "warn") if one.apart else (f"{sym('ended')} ", "muted")
-    why = "but they share no network" if one.apart else "no connection was seen"
-    return line(sign, f"{one.caller.name} names {one.called.name}", (f" in {one.variable}, {why}", "muted"))
+    sign = (f"{sym('look')} ", "warn") if unmet.no_shared_network else (f"{sym('ended')} ", "muted")
+    why = "but they share no network" if unmet.no_shared_network else "no connection was seen"
+    return line(sign, f"{unmet.caller.name} names {unmet.called.name}", (f" in {unmet.variable}, {why}", "muted"))
 
 
-def brief(sheet: Sheet, traffic: Traffic, key: Key) -> None:
+def traffic_summary(sheet: Sheet, traffic: Traffic, key: Key) -> None:
     """Who calls an object and whom it calls, in its own description."""
-    own = sides_of(key, sheet.moment.snapshot)
+    own = sides_of(key, sheet.ctx.snapshot)
     callers = _counts((flow.caller, flow.now) for flow in traffic.flows if flow.called.key in own)
     called = _counts((flow.called, flow.now) for flow in traffic.flows if flow.caller.key in own)
     if callers or called:
-        sheet.head("Traffic when last looked at", ((sheet.moment.hint("m"), "strong bold"), (" now", "muted")))
+        sheet.head("Traffic when last looked at", ((sheet.ctx.hint("m"), "strong bold"), (" now", "muted")))
         sheet.fact("called by", callers or ("nobody", "muted"))
         sheet.fact("talks to", called or ("nobody", "muted"))
 
 
-def _counts(found: Iterable[tuple[Party, int]]) -> str:
+def _counts(peers: Iterable[tuple[Party, int]]) -> str:
     """``shop_web 89, observe_prometheus 8``."""
     counts = Counter[str]()
-    for party, now in found:
+    for party, now in peers:
         counts["outside" if party.key is None else party.name] += now
-    return listing([f"{name} {count}" for name, count in counts.most_common()], most=_MOST)
+    return listing([f"{name} {count}" for name, count in counts.most_common()], max_items=_MAX_ROWS)

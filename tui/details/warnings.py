@@ -9,14 +9,14 @@ from backends.model import EngineInfo
 
 
 @dataclass(frozen=True, slots=True)
-class Unusual:
+class UnusualSetting:
     """Unusual setting or warning of an engine."""
 
     what: str
-    means: str
-    end: str = ""
+    explanation: str
+    fix: str = ""
     """Fix; empty where none is needed."""
-    grave: bool = True
+    serious: bool = True
     """True for warnings, false for notes."""
 
 
@@ -75,20 +75,20 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
 )
 
 
-def unusual(engine: EngineInfo) -> tuple[Unusual, ...]:
+def unusual_settings(engine: EngineInfo) -> tuple[UnusualSetting, ...]:
     """Finds unusual settings: the engine's own warnings first, then those derived from its settings."""
-    found: list[Unusual] = []
-    said = ""
+    settings: list[UnusualSetting] = []
+    reported = ""
     for text in engine.warnings:
         what = text.strip().removeprefix("WARNING:").strip()
         if not what:
             continue
-        means, end = next(((m, e) for piece, m, e in _KNOWN if piece.lower() in what.lower()), ("", ""))
-        found.append(Unusual(what, means, end))
-        said += what.lower() + "\n"
+        explanation, fix = next(((m, e) for piece, m, e in _KNOWN if piece.lower() in what.lower()), ("", ""))
+        settings.append(UnusualSetting(what, explanation, fix))
+        reported += what.lower() + "\n"
     # From API 1.48 on the engine loads the module on demand, and these two fields are always false or absent.
     on_demand = bool(engine.api_version) and _number(engine.api_version) >= (1, 48)
-    for piece, holds, known in (
+    for piece, is_ok, warning in (
         ("ipv4 forwarding", engine.ipv4_forwarding, "IPv4 forwarding is disabled"),
         ("bridge-nf-call-iptables", on_demand or engine.bridge_nf_iptables, "bridge-nf-call-iptables is disabled"),
         ("bridge-nf-call-ip6tables", on_demand or engine.bridge_nf_ip6tables, "bridge-nf-call-ip6tables is disabled"),
@@ -96,23 +96,23 @@ def unusual(engine: EngineInfo) -> tuple[Unusual, ...]:
         ("swap limit", engine.swap_limit, "No swap limit support"),
         ("pids limit", engine.pids_limit, "No pids limit support"),
     ):
-        if not holds and piece not in said:
-            means, end = next(((m, e) for p, m, e in _KNOWN if p.lower() in known.lower()), ("", ""))
-            found.append(Unusual(known, means, end))
-    found += _settings(engine)
-    return tuple(found)
+        if not is_ok and piece not in reported:
+            explanation, fix = next(((m, e) for p, m, e in _KNOWN if p.lower() in warning.lower()), ("", ""))
+            settings.append(UnusualSetting(warning, explanation, fix))
+    settings += _settings(engine)
+    return tuple(settings)
 
 
 #: Registries on this machine need no encryption; engines list them by themselves.
 _LOOPBACK = frozenset({"127.0.0.0/8", "::1/128"})
 
 
-def _settings(engine: EngineInfo) -> list[Unusual]:
-    found: list[Unusual] = []
+def _settings(engine: EngineInfo) -> list[UnusualSetting]:
+    settings: list[UnusualSetting] = []
     in_swarm = engine.swarm.state not in ("", "inactive")
     if engine.live_restore and in_swarm:
-        found.append(
-            Unusual(
+        settings.append(
+            UnusualSetting(
                 "live-restore is on",
                 "incompatible with a swarm: the engine refuses one or the other",
                 "set live-restore to false in daemon.json",
@@ -120,18 +120,20 @@ def _settings(engine: EngineInfo) -> list[Unusual]:
         )
     insecure = [r for r in engine.insecure_registries if r not in _LOOPBACK]
     if insecure:
-        found.append(
-            Unusual(
+        settings.append(
+            UnusualSetting(
                 f"insecure registries: {', '.join(insecure)}",
                 "images from there are neither encrypted nor authenticated",
                 "remove them from insecure-registries in daemon.json",
             )
         )
     if engine.rootless and in_swarm:
-        found.append(Unusual("rootless mode", "no support for overlay networks", "run the engine as root for a swarm"))
+        settings.append(
+            UnusualSetting("rootless mode", "no support for overlay networks", "run the engine as root for a swarm")
+        )
     if engine.api_version and _number(engine.api_version) < (1, 44):
-        found.append(
-            Unusual(
+        settings.append(
+            UnusualSetting(
                 f"API {engine.api_version}",
                 "an old engine: newer clients will refuse it",
                 "upgrade to engine 25 or later (API 1.44)",
@@ -139,12 +141,12 @@ def _settings(engine: EngineInfo) -> list[Unusual]:
             )
         )
     if engine.cgroup_version == "1":
-        found.append(
-            Unusual("cgroups v1", "newer engines and systems drop it", "start the system with cgroups v2", False)
+        settings.append(
+            UnusualSetting("cgroups v1", "newer engines and systems drop it", "start the system with cgroups v2", False)
         )
     if engine.experimental:
-        found.append(
-            Unusual(
+        settings.append(
+            UnusualSetting(
                 "experimental features are on",
                 "they may change or disappear with any version",
                 "set experimental to false in daemon.json",
@@ -152,10 +154,12 @@ def _settings(engine: EngineInfo) -> list[Unusual]:
             )
         )
     if engine.debug:
-        found.append(Unusual("debug is on", "the engine logs far more", "set debug to false in daemon.json", False))
+        settings.append(
+            UnusualSetting("debug is on", "the engine logs far more", "set debug to false in daemon.json", False)
+        )
     if engine.http_proxy or engine.https_proxy:
-        found.append(Unusual("pulls through a proxy", f"except: {engine.no_proxy or 'none'}", "", False))
-    return found
+        settings.append(UnusualSetting("pulls through a proxy", f"except: {engine.no_proxy or 'none'}", "", False))
+    return settings
 
 
 def _number(version: str) -> tuple[int, ...]:

@@ -6,119 +6,121 @@ from collections.abc import Sequence
 
 from backends.model import Key, Kind, Node, Service, Task
 from backends.quoting import command_line
+from backends.state.evaluation import listed_tasks, services_health
 from backends.state.health import node_health
-from backends.state.judged import listed_tasks, services_health
 from backends.state.placement import NodeVerdict, Placement, Test, why_pending
 from backends.state.relations import relations
 from backends.state.service_health import EXIT_LOOP_FIX
 from backends.state.wording import listing, short_image
-from tui.details.errors import error_block, error_text, happened, last_words_block
+from tui.details.errors import error_block, error_text, last_log_block, state_time
 from tui.details.sheet import Sheet, spaced
-from tui.details.task import cause, running_before
-from tui.look.symbols import judged, sym
-from tui.tables.spec import Detail, Moment
+from tui.details.task import explain_failure, previous_image_note
+from tui.look.symbols import health_state, sym
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import ago, clock, duration
 from tui.text.fit import fit, width
 from tui.text.span import Line, Span, line
 
 _TITLES = {"availability": "AVAIL"}
 #: Cells of a test's column at least, and at most.
-_LEAST, _MOST = 5, 14
+_MIN_TEST_WIDTH, _MAX_TEST_WIDTH = 5, 14
 
 
-def why(key: Key, moment: Moment, cells: int) -> Detail | None:
+def why(key: Key, ctx: RenderContext, cells: int) -> Detail | None:
     """Explains the problem of a service, task or node; ``None`` where the object is not known.
 
     ``command`` is the first line that would help.
     """
-    s = moment.snapshot
+    s = ctx.snapshot
     if key.kind is Kind.NODE and key.id in s.nodes:
-        return _node(s.nodes[key.id], moment, cells)
+        return _node(s.nodes[key.id], ctx, cells)
     if key.kind is Kind.TASK and key.id in s.tasks:
         task = s.tasks[key.id]
         if task.state == "pending":
-            found = why_pending(task, s)
-            if found is not None:
-                return _pending(relations(s).task_name(task), found, task, moment, cells)
+            placement = why_pending(task, s)
+            if placement is not None:
+                return _pending(relations(s).task_name(task), placement, task, ctx, cells)
         service = s.services.get(task.service_id)
-        return _failing(relations(s).task_name(task), service, [task], moment, cells)
+        return _failing(relations(s).task_name(task), service, [task], ctx, cells)
     if key.kind is Kind.SERVICE and key.id in s.services:
         service = s.services[key.id]
-        found = why_pending(service, s)
-        if found is not None:
-            task_ = _newest_pending(service, moment)
+        placement = why_pending(service, s)
+        if placement is not None:
+            task_ = _newest_pending(service, ctx)
             name = relations(s).task_name(task_) if task_ else service.name
-            return _pending(name, found, task_, moment, cells)
+            return _pending(name, placement, task_, ctx, cells)
         tasks = [t for t in listed_tasks(service, s) or () if t.failed]
-        return _failing(service.name, service, tasks, moment, cells)
+        return _failing(service.name, service, tasks, ctx, cells)
     return None
 
 
-def _newest_pending(service: Service, moment: Moment) -> Task | None:
-    waiting = [t for t in relations(moment.snapshot).tasks_of(service.id) if t.state == "pending"]
+def _newest_pending(service: Service, ctx: RenderContext) -> Task | None:
+    waiting = [t for t in relations(ctx.snapshot).tasks_of(service.id) if t.state == "pending"]
     return max(waiting, key=lambda t: t.created or 0.0, default=None)
 
 
 # -- pending ------------------------------------------------------------------------------------------------
 
 
-def _pending(name: str, found: Placement, task: Task | None, moment: Moment, cells: int) -> Detail:
-    sheet = Sheet(moment, cells)
-    for_ = f"for {duration(moment.now - task.since)}" if task is not None and task.since is not None else ""
-    takes = bool(found.fitting) and not found.unknown
-    verdict = "A node can run it now." if takes else "No node meets all requirements."
-    if found.unknown:
-        verdict = f"Only the swarm knows which nodes have {found.unknown}."
-    tone, symbol = ("ok", sym("ok")) if takes else ("warn", sym("look"))
-    sheet.text((f"{symbol} {verdict}", f"{tone} bold"), "  ", _sentence(found.summary), (f"   {for_}", "muted"), hang=2)
+def _pending(name: str, placement: Placement, task: Task | None, ctx: RenderContext, cells: int) -> Detail:
+    sheet = Sheet(ctx, cells)
+    for_ = f"for {duration(ctx.now - task.since)}" if task is not None and task.since is not None else ""
+    schedulable = bool(placement.fitting) and not placement.unknown
+    verdict = "A node can run it now." if schedulable else "No node meets all requirements."
+    if placement.unknown:
+        verdict = f"Only the swarm knows which nodes have {placement.unknown}."
+    tone, symbol = ("ok", sym("ok")) if schedulable else ("warn", sym("look"))
+    sheet.text(
+        (f"{symbol} {verdict}", f"{tone} bold"), "  ", _as_sentence(placement.summary), (f"   {for_}", "muted"), hang=2
+    )
     sheet.gap()
-    sheet.rows += verdict_table(found, moment, cells)
-    if found.remedies:
+    sheet.rows += verdict_table(placement, ctx, cells)
+    if placement.remedies:
         sheet.head("To fix it")
-        for index, remedy in enumerate(found.remedies, 1):
+        for index, remedy in enumerate(placement.remedies, 1):
             parts = spaced(remedy.text, (remedy.command, "accent"))
             sheet.text((f"{index}  ", "muted"), parts, hang=3)
     sheet.gap()
-    said = found.says or (error_text(task) if task else "")
-    if said:
-        sheet.fact("swarm", said)
-    read = clock(moment.snapshot.listed.get(Kind.NODE), moment.now)
+    scheduler_message = placement.swarm_message or (error_text(task) if task else "")
+    if scheduler_message:
+        sheet.fact("swarm", scheduler_message)
+    read = clock(ctx.snapshot.listed.get(Kind.NODE), ctx.now)
     when = f" of {read}" if read else ""
     sheet.fact("computed", f"here, from the spec, labels, reservations and networks{when}, not by the scheduler")
-    command = next((r.command for r in found.remedies if r.command), "")
+    command = next((r.command for r in placement.remedies if r.command), "")
     return Detail(f"Why is {name} pending", sheet.lines, sheet.lines[:6], command)
 
 
-def _sentence(text: str) -> str:
+def _as_sentence(text: str) -> str:
     return text[:1].upper() + text[1:] + ("" if text.endswith(".") else ".") if text else ""
 
 
-def verdict_table(found: Placement, moment: Moment, cells: int) -> list[Line]:
+def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[Line]:
     """Nodes by tests; where not all columns fit, the reasons alone."""
-    if not found.nodes:
+    if not placement.nodes:
         return [line(("No nodes known.", "muted"))]
-    names = max(6, min(18, max(width(v.node.name) for v in found.nodes)))
-    columns = found.columns
+    names = max(6, min(18, max(width(v.node.name) for v in placement.nodes)))
+    columns = placement.columns
     titles = [_TITLES.get(c, c.removeprefix("node.labels.") if "=" in c else c.upper()) for c in columns]
-    sizes = [max(_LEAST, min(_MOST, width(t))) for t in titles]
-    reasons = max((width(", ".join(v.reasons)) for v in found.nodes), default=8)
+    sizes = [max(_MIN_TEST_WIDTH, min(_MAX_TEST_WIDTH, width(t))) for t in titles]
+    reasons = max((width(", ".join(v.reasons)) for v in placement.nodes), default=8)
     room = cells - names - 2
     tests = sum(size + 2 for size in sizes)
     if tests + 8 > room:
-        return _plain_table(found, names, cells)
+        return _plain_table(placement, names, cells)
     rest = room - tests
     head: list[Span] = [(fit("NODE", names), "muted"), ("  ", "")]
     for title, size in zip(titles, sizes, strict=True):
         head += [(fit(title, size, cut="m"), "muted"), ("  ", "")]
     head.append((fit("VERDICT", min(rest, max(reasons, 8))), "muted"))
     rows: list[Line] = [tuple(head)]
-    for verdict in found.nodes:
+    for verdict in placement.nodes:
         rows.append(_verdict_row(verdict, names, sizes, rest))
     foot: list[Span] = [(fit("pass", names), "muted"), ("  ", "")]
     for index, size in enumerate(sizes):
-        count = sum(1 for v in found.nodes if v.tests[index].passed is not False)
+        count = sum(1 for v in placement.nodes if v.tests[index].passed is not False)
         foot += [(fit(str(count), size), "bold" if count <= 1 else "muted"), ("  ", "")]
-    foot.append((f"{len(found.fitting)} of {len(found.nodes)}", "bold"))
+    foot.append((f"{len(placement.fitting)} of {len(placement.nodes)}", "bold"))
     rows.append(tuple(foot))
     return rows
 
@@ -128,9 +130,9 @@ def _verdict_row(verdict: NodeVerdict, names: int, sizes: Sequence[int], rest: i
     for test, size in zip(verdict.tests, sizes, strict=True):
         parts += [*fit(_mark(test, size), size), ("  ", "")]
     reasons = ", ".join(verdict.reasons)
-    open_ = any(test.passed is None and test.text for test in verdict.tests)
-    takes = line(("unknown", "muted")) if open_ else line(("can run it", "ok"))
-    parts += fit(line((reasons, "")) if reasons else takes, rest)
+    undecided = any(test.passed is None and test.text for test in verdict.tests)
+    verdict_text = line(("unknown", "muted")) if undecided else line(("can run it", "ok"))
+    parts += fit(line((reasons, "")) if reasons else verdict_text, rest)
     return tuple(parts)
 
 
@@ -145,65 +147,65 @@ def _mark(test: Test, size: int) -> Line:
     return ((sym("fail"), "err"), (f" {short}" if short else "", "muted"))
 
 
-def _plain_table(found: Placement, names: int, cells: int) -> list[Line]:
+def _plain_table(placement: Placement, names: int, cells: int) -> list[Line]:
     rows: list[Line] = []
-    for verdict in found.nodes:
+    for verdict in placement.nodes:
         good = verdict.fits
         mark = line((sym("check"), "ok")) if good else line((sym("fail"), "err"))
-        said = ("unknown" if found.unknown else "can run it") if good else ", ".join(verdict.reasons)
-        rows.append(fit((*fit(line(verdict.node.name), names, cut="m"), ("  ", ""), *mark, (f" {said}", "")), cells))
+        text = ("unknown" if placement.unknown else "can run it") if good else ", ".join(verdict.reasons)
+        rows.append(fit((*fit(line(verdict.node.name), names, cut="m"), ("  ", ""), *mark, (f" {text}", "")), cells))
     return rows
 
 
 # -- failing ------------------------------------------------------------------------------------------------
 
 
-def _failing(name: str, service: Service | None, tasks: Sequence[Task], moment: Moment, cells: int) -> Detail:
-    sheet = Sheet(moment, cells)
-    wrong = sorted((t for t in tasks if error_text(t)), key=happened, reverse=True)
-    health = services_health(moment.snapshot, moment.now).get(service.id) if service else None
-    if not wrong:
+def _failing(name: str, service: Service | None, tasks: Sequence[Task], ctx: RenderContext, cells: int) -> Detail:
+    sheet = Sheet(ctx, cells)
+    errored = sorted((t for t in tasks if error_text(t)), key=state_time, reverse=True)
+    health = services_health(ctx.snapshot, ctx.now).get(service.id) if service else None
+    if not errored:
         if health is not None:
-            word = judged(health.word)
-            sheet.text(word, f"   {_sentence(health.reason)}" if health.reason else "", hang=2)
+            status = health_state(health.word)
+            sheet.text(status, f"   {_as_sentence(health.reason)}" if health.reason else "", hang=2)
         if health is not None and health.error == EXIT_LOOP_FIX:
             sheet.head("To fix it")
             sheet.text(EXIT_LOOP_FIX)
         else:
             sheet.text("No failed tasks known; the swarm keeps only a few past tasks per slot.")
         return Detail(f"Why {name}", sheet.lines, sheet.lines[:6], command_line("docker service ps --no-trunc", name))
-    newest = wrong[0]
+    newest = errored[0]
     if health is not None:
-        sheet.text((f"{sym('fail')} ", "err"), _sentence(health.reason), hang=2)
-    said = cause(newest, moment.snapshot)
-    if said:
+        sheet.text((f"{sym('fail')} ", "err"), _as_sentence(health.reason), hang=2)
+    explanation = explain_failure(newest, ctx.snapshot)
+    if explanation:
         sheet.head("Explanation")
-        sheet.text(said)
-        sheet.text(running_before(newest, moment))
-    error_block(sheet, wrong, "Errors")
-    last_words_block(sheet, wrong, whole=True)
-    _where(sheet, wrong)
+        sheet.text(explanation)
+        sheet.text(previous_image_note(newest, ctx))
+    error_block(sheet, errored, "Errors")
+    last_log_block(sheet, errored, whole=True)
+    _failure_summary(sheet, errored)
     command = ""
     if service is not None:
-        command = _ways(sheet, service)
+        command = _suggest_commands(sheet, service)
     return Detail(f"Why does {name} fail", sheet.lines, sheet.lines[:6], command)
 
 
-def _where(sheet: Sheet, wrong: Sequence[Task]) -> None:
-    nodes = sheet.moment.snapshot.nodes
+def _failure_summary(sheet: Sheet, errored: Sequence[Task]) -> None:
+    nodes = sheet.ctx.snapshot.nodes
     counts: dict[str, int] = {}
-    for task in wrong:
+    for task in errored:
         node = nodes.get(task.node_id)
         name = node.name if node else task.node_id[:12] or "no node"
         counts[name] = counts.get(name, 0) + 1
-    images = sorted({short_image(t.image) for t in wrong if t.image})
+    images = sorted({short_image(t.image) for t in errored if t.image})
     sheet.head("Failures")
-    sheet.fact("nodes", listing([f"{name} ({count})" for name, count in sorted(counts.items())], most=6))
-    sheet.fact("images", listing(images, most=3))
-    sheet.fact("since", ago(min(happened(t) for t in wrong) or None, sheet.moment.now))
+    sheet.fact("nodes", listing([f"{name} ({count})" for name, count in sorted(counts.items())], max_items=6))
+    sheet.fact("images", listing(images, max_items=3))
+    sheet.fact("since", ago(min(state_time(t) for t in errored) or None, sheet.ctx.now))
 
 
-def _ways(sheet: Sheet, service: Service) -> str:
+def _suggest_commands(sheet: Sheet, service: Service) -> str:
     lines = [command_line("docker service logs --tail 50", service.name)]
     if service.previous_image not in ("", service.image):
         lines.append(command_line("docker service rollback", service.name))
@@ -225,15 +227,15 @@ _CHECKS = (
 )
 
 
-def _node(node: Node, moment: Moment, cells: int) -> Detail:
-    sheet = Sheet(moment, cells)
+def _node(node: Node, ctx: RenderContext, cells: int) -> Detail:
+    sheet = Sheet(ctx, cells)
     h = node_health(node)
-    sheet.text(judged(h.word), f"   {_sentence(h.reason)}" if h.reason else "", hang=2)
+    sheet.text(health_state(h.word), f"   {_as_sentence(h.reason)}" if h.reason else "", hang=2)
     if node.state != "ready":
-        last = ago(node.updated, moment.now)
+        last = ago(node.updated, ctx.now)
         sheet.fact("changed", last)
         sheet.head("To fix it")
-        s = moment.snapshot
+        s = ctx.snapshot
         managers = sorted({n.manager.port for n in s.nodes.values() if n.manager is not None}) or [2377]
         ports = {"managers": " or ".join(map(str, managers)), "data": s.swarm.data_path_port if s.swarm else 4789}
         for index, text in enumerate(_CHECKS, 1):

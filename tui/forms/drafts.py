@@ -39,7 +39,7 @@ class StoredDraft:
     """Values with secrets that the form began with: those are restored from there."""
 
     @property
-    def left_out(self) -> tuple[str, ...]:
+    def redacted_fields(self) -> tuple[str, ...]:
         """Fields in which a secret has to be typed again."""
         return tuple(
             name
@@ -47,7 +47,7 @@ class StoredDraft:
             if any(HIDDEN in text for text in {*texts} - {*self.as_before.get(name, ())})
         )
 
-    def over(self, form: Form) -> dict[str, tuple[str, ...]]:
+    def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
         """Returns the values of a new form with those of the draft put over them."""
         fields, values = all_fields(form.spec), dict(form.values)
         for name, texts in self.changed.items():
@@ -102,7 +102,7 @@ class Drafts:
             **asdict(draft),
         }
         try:
-            folders.keep(path, json.dumps(body))
+            folders.write_private(path, json.dumps(body))
             self.problem = ""
         except OSError as error:
             self.problem = f"{path.parent}: {error.strerror}"
@@ -122,10 +122,10 @@ class Drafts:
         if path is None:
             return
         with contextlib.suppress(OSError):
-            for old in (path, *self._old(path.parent)):
+            for old in (path, *self._expired(path.parent)):
                 old.unlink(missing_ok=True)
 
-    def _old(self, folder: Path) -> Iterator[Path]:
+    def _expired(self, folder: Path) -> Iterator[Path]:
         before = time.time() - _DAYS * 86400
         return (path for path in folder.glob("*.json") if path.stat().st_mtime < before)
 

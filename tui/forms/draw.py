@@ -25,16 +25,16 @@ from tui.text.span import BLANK, Line, Span, line
 _TWO_IN_ONE = re.compile(r"[A-Z_][A-Z0-9_]*=[^, ]*[, ][A-Z_][A-Z0-9_]*=").match
 
 #: Visible suggestions.
-MOST = 6
+MAX_SUGGESTIONS = 6
 #: Dots for a hidden value of any length.
 _DOTS = 12
 #: Lines of a text seen at once, and where there is room.
 _LINES, _ROOMY_LINES = 8, 18
-_WORDS = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", "warn"), Severity.NOTE: ("", "muted")}
+_SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", "warn"), Severity.NOTE: ("", "muted")}
 
 
 @dataclass(frozen=True, slots=True)
-class Spot:
+class FieldPosition:
     """The first line of a field's row, for clicks."""
 
     line: int
@@ -44,12 +44,12 @@ class Spot:
 
 
 @dataclass(frozen=True, slots=True)
-class Drawn:
+class RenderedFields:
     """A page of fields."""
 
     lines: tuple[Line, ...]
-    spots: tuple[Spot, ...]
-    here: tuple[int, int]
+    positions: tuple[FieldPosition, ...]
+    focus_range: tuple[int, int]
     """First and last row of the field with the cursor."""
 
 
@@ -73,41 +73,41 @@ def _size(form: Form, cells: int) -> _Size:
     return _Size(label, room - verdict, verdict)
 
 
-def field_rows(form: Form, cells: int, *, roomy: bool) -> Drawn:
+def field_rows(form: Form, cells: int, *, roomy: bool) -> RenderedFields:
     """Draws the visible page at a width; ``roomy`` leaves a blank line below each field."""
     size = _size(form, cells)
     rows: list[Line] = [BLANK] if roomy else []
-    spots: list[Spot] = []
-    here = (0, 0)
+    positions: list[FieldPosition] = []
+    focus_range = (0, 0)
     for at, field in enumerate(form.group.fields):
-        begin = len(rows)
+        start = len(rows)
         active = at == form.at
         parts = [_text_rows(form, field, active, size, roomy)] if field.shape is Shape.LINES else None
         for number, part in enumerate(parts or _parts(form, field, active, size)):
-            spots.append(Spot(len(rows), at, number))
+            positions.append(FieldPosition(len(rows), at, number))
             rows += part
         rows += _below(form, field, active, size, roomy)
         if active:
-            here = (begin, len(rows) - 1)
+            focus_range = (start, len(rows) - 1)
         if roomy:
             rows.append(BLANK)
     if not form.group.fields:
         rows += [BLANK, ((" No changes yet.", "muted"),)]
-    return Drawn(tuple(rows), tuple(spots), here)
+    return RenderedFields(tuple(rows), tuple(positions), focus_range)
 
 
 def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list[Line]]:
     """Draws the rows of a field, each with its suggestions and error."""
     texts = form.rows_of(field)
     for number, text in enumerate(texts):
-        here = active and number == form.row
-        label = field.label + ("*" if field.needed else "") if number == 0 else ""
+        focused = active and number == form.row
+        label = field.label + ("*" if field.required else "") if number == 0 else ""
         mark = (sym("marked") if number == 0 and form.changed(field.name) else " ", "accent")
         shown = line(mark, *fit(((label, "strong bold" if active else "muted"),), size.label))
         verdict = _verdict(form, field, active, len(texts)) if number == 0 else ()
-        value = _value(form, field, text, here, size.value)
+        value = _value(form, field, text, focused, size.value)
         rows = [line(shown, value, "  ", cut_line(verdict, size.verdict))]
-        if here and form.suggestions is not None:
+        if focused and form.suggestions is not None:
             rows += _suggestion_rows(form.suggestions, size)
         problem = _row_problem(form, field, number, texts)
         rows += _finding_rows(problem, size, 2) if problem is not None else []
@@ -118,17 +118,17 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
     """Draws a text with numbered lines below its label: those around the cursor."""
     edit = form.edit if active else LineEdit(form.rows_of(field)[0])
     texts = edit.text.split("\n")
-    here = edit.text.count("\n", 0, edit.cursor)
-    most = _ROOMY_LINES if roomy else _LINES
-    first = max(0, min(here - most // 2, len(texts) - most))
+    cursor_line = edit.text.count("\n", 0, edit.cursor)
+    max_lines = _ROOMY_LINES if roomy else _LINES
+    first = max(0, min(cursor_line - max_lines // 2, len(texts) - max_lines))
     mark = (sym("marked") if form.changed(field.name) else " ", "accent")
     label = fit(((field.label, "strong bold" if active else "muted"),), size.label)
     rows = [line(mark, *label, " ", cut_line(_verdict(form, field, active, 1), size.value + size.verdict))]
     room = size.cells - 6
-    for number, text in enumerate(texts[first : first + most], first):
-        bar = (sym("cursor") if active and number == here else " ", "accent")
-        if active and number == here:
-            column = edit.cursor - sum(len(one) + 1 for one in texts[:here])
+    for number, text in enumerate(texts[first : first + max_lines], first):
+        bar = (sym("cursor") if active and number == cursor_line else " ", "accent")
+        if active and number == cursor_line:
+            column = edit.cursor - sum(len(one) + 1 for one in texts[:cursor_line])
             shown = typed(LineEdit(text, column), room, "strong on_fieldf")
         else:
             shown = tuple((t, "strong on_field") for t, _ in fit(((text, ""),), room))
@@ -141,21 +141,23 @@ def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) 
     if field.shape is not Shape.LIST or not form.by_rows or not texts[number]:
         return None
     before = sum(len(field.syntax.split(text)) for text in texts[:number])
-    own = range(before, before + len(field.syntax.split(texts[number])))
-    return next((form.judged.rows[field.name, at] for at in own if (field.name, at) in form.judged.rows), None)
+    indices = range(before, before + len(field.syntax.split(texts[number])))
+    return next(
+        (form.validation.rows[field.name, at] for at in indices if (field.name, at) in form.validation.rows), None
+    )
 
 
-def _value(form: Form, field: Field, text: str, here: bool, cells: int) -> Line:
-    tint = "on_fieldf" if here else "on_field"
-    bar = (sym("cursor") if here else " ", "accent" if field.spec.fixed else f"accent {tint}")
+def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Line:
+    tint = "on_fieldf" if focused else "on_field"
+    bar = (sym("cursor") if focused else " ", "accent" if field.spec.fixed else f"accent {tint}")
     if field.spec.fixed:
         return line(bar, *fit(((text, "muted"),), cells))
     if field.shape in (Shape.SWITCH, Shape.CHOICE):
-        return line(bar, *_chosen(field, text, here, cells, tint))
+        return line(bar, *_chosen(field, text, focused, cells, tint))
     if field.flag is not None and field.flag.secret:
         dots = sym("ok") * _DOTS if text else ""
         return line(bar, *((t, f"{tint}") for t, _ in fit(((dots, ""),), cells)))
-    if here:
+    if focused:
         return line(bar, *typed(form.edit, cells, f"strong {tint}"))
     if text:
         return line(bar, *((t, f"strong {tint}") for t, _ in fit(((text, ""),), cells)))
@@ -163,14 +165,14 @@ def _value(form: Form, field: Field, text: str, here: bool, cells: int) -> Line:
     return line(bar, *((t, f"faint {tint}") for t, _ in fit(((default, ""),), cells)))
 
 
-def _chosen(field: Field, text: str, here: bool, cells: int, tint: str) -> Line:
+def _chosen(field: Field, text: str, focused: bool, cells: int, tint: str) -> Line:
     default = field.flag.default if field.flag is not None else ""
     if field.shape is Shape.SWITCH:
         shown = {"true": "on", "false": "off"}.get(text) or ("on" if default == "true" else "off")
     else:
         shown = text or default
     style = f"strong {tint}" if text else f"muted {tint}"
-    if here:
+    if focused:
         style = f"strong bold {tint}" if text else f"bold {tint}"
     return tuple((t, style) for t, _ in fit(((shown, ""),), cells))
 
@@ -193,7 +195,7 @@ def _verdict(form: Form, field: Field, active: bool, rows: int) -> Line:
     if verdict is not None:
         return verdict
     count = len(form.values.get(field.name, ()))
-    if field.needed and not count:
+    if field.required and not count:
         return (("needed", "muted"),)
     if active and not field.spec.fixed:
         if field.shape is Shape.SWITCH:
@@ -208,48 +210,48 @@ def _verdict(form: Form, field: Field, active: bool, rows: int) -> Line:
 
 
 def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
-    found, at = suggestions.items, suggestions.at
-    first = max(0, min(at - MOST + 1, len(found) - MOST)) if at >= MOST else 0
-    shown = found[first : first + MOST]
+    items, at = suggestions.items, suggestions.at
+    first = max(0, min(at - MAX_SUGGESTIONS + 1, len(items) - MAX_SUGGESTIONS)) if at >= MAX_SUGGESTIONS else 0
+    shown = items[first : first + MAX_SUGGESTIONS]
     pad = (" " * (1 + size.label), "")
     room = size.value + 2 + size.verdict
     names = min(max((width(clean(_entry(one))) for one in shown), default=0) + 2, room * 3 // 5)
     rows: list[Line] = []
-    for number, one in enumerate(shown, first):
-        here = number == at
-        base = "on_sel" if here else "on_raised"
-        bar = (sym("cursor") if here else " ", f"accent {base}")
-        name = fit(((_entry(one), f"{'strong bold' if here else 'text'} {base}"),), names, cut="m")
-        detail = fit(((one.detail, f"muted {base}"),), max(0, room - names))
+    for number, candidate in enumerate(shown, first):
+        selected = number == at
+        base = "on_sel" if selected else "on_raised"
+        bar = (sym("cursor") if selected else " ", f"accent {base}")
+        name = fit(((_entry(candidate), f"{'strong bold' if selected else 'text'} {base}"),), names, cut="m")
+        detail = fit(((candidate.detail, f"muted {base}"),), max(0, room - names))
         rows.append(line(pad, bar, *((t, s or base) for t, s in (*name, *detail))))
-    more = f"{len(found)} in all   " if len(found) > len(shown) else ""
+    more = f"{len(items)} in all   " if len(items) > len(shown) else ""
     chosen = suggestions.chosen
-    tab = "tab next field" if chosen is None else "tab opens its form" if chosen.makes else "tab takes it"
+    tab = "tab next field" if chosen is None else "tab opens its form" if chosen.creates else "tab takes it"
     rows.append(line(pad, (f" {more}↓ ↑ choose   {tab}   esc closes", "faint")))
     return rows
 
 
-def _entry(one: Candidate) -> str:
-    return f"+ create “{one.makes}”" if one.makes else one.text
+def _entry(candidate: Candidate) -> str:
+    return f"+ create “{candidate.makes}”" if candidate.makes else candidate.text
 
 
 def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:
     """Draws the lines below a field: errors, the offer, the old value, explanations."""
-    in_rows = {id(f) for (name, _), f in form.judged.rows.items() if name == field.name}
+    in_rows = {id(f) for (name, _), f in form.validation.rows.items() if name == field.name}
     if field.shape is not Shape.LIST or not form.by_rows:
         in_rows = set()
-    found = [f for f in form.findings if f.flag == field.name and id(f) not in in_rows]
-    found = [f for f in found if f.severity is not Severity.NOTE or active]
+    findings = [f for f in form.findings if f.flag == field.name and id(f) not in in_rows]
+    findings = [f for f in findings if f.severity is not Severity.NOTE or active]
     if active and form.suggestions is not None and form.suggestions.chosen is not None:
-        found = []  # a name that is half typed does not exist yet
+        findings = []  # a name that is half typed does not exist yet
     rows: list[Line] = []
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
-    for number, finding in enumerate(found[:3]):
-        takes = (key, f" takes {offer.words}") if offer is not None and number == 0 else None
-        rows += _finding_rows(finding, size, 3 if active else 1, takes)
-    if offer is not None and not found:
-        rows += _text(size, f"{key} takes {offer.words}", "muted", 1)
-    if active and not found and field.shape is Shape.LIST and any(map(_TWO_IN_ONE, form.values.get(field.name, ()))):
+    for number, finding in enumerate(findings[:3]):
+        accept_hint = (key, f" takes {offer.label}") if offer is not None and number == 0 else None
+        rows += _finding_rows(finding, size, 3 if active else 1, accept_hint)
+    if offer is not None and not findings:
+        rows += _text(size, f"{key} takes {offer.label}", "muted", 1)
+    if active and not findings and field.shape is Shape.LIST and any(map(_TWO_IN_ONE, form.values.get(field.name, ()))):
         rows += _text(size, "this is one value: separate two with a comma and a space", "muted", 2)
     if form.changed(field.name) and not field.spec.lines:
         old = form.saved.get(field.name, ())
@@ -257,7 +259,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         if field.shape is Shape.SWITCH:
             was = "on" if was == "true" else "off"
         rows += _text(size, f"was {was or 'empty'}", "muted", 2 if active else 1)
-    below = field.spec.below(form.view) if (roomy or active) and not found else None
+    below = field.spec.below(form.view) if (roomy or active) and not findings else None
     if below is not None:
         rows.append(line((" " * (2 + size.label), ""), cut_line(below, size.value + 2 + size.verdict)))
     if active and form.frozen:
@@ -267,24 +269,24 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     return rows
 
 
-def _finding_rows(finding: Diagnostic, size: _Size, most: int, offer: tuple[str, str] | None = None) -> list[Line]:
-    symbol, style = _WORDS[finding.severity]
-    spans: list[Span] = [(f"{sym(symbol)} " if symbol else "", style), (finding.sentence.strip(), style)]
+def _finding_rows(finding: Diagnostic, size: _Size, max_rows: int, offer: tuple[str, str] | None = None) -> list[Line]:
+    symbol, style = _SEVERITY_STYLES[finding.severity]
+    spans: list[Span] = [(f"{sym(symbol)} " if symbol else "", style), (finding.message.strip(), style)]
     if finding.instead:
         spans.append((f"   {finding.instead}", "muted"))
     if offer is not None:
         spans += [("   ", ""), (offer[0], "strong bold"), (offer[1], "muted")]
     room = max(20, size.value + 1 + size.verdict)
     rows = wrap_line(tuple(spans), room)
-    if len(rows) > most:
-        rows = [*rows[: most - 1], cut_line(line(rows[most - 1], " " * room), room)]
+    if len(rows) > max_rows:
+        rows = [*rows[: max_rows - 1], cut_line(line(rows[max_rows - 1], " " * room), room)]
     return [line(" " * (2 + size.label), row) for row in rows]
 
 
-def _text(size: _Size, text: str, style: str, most: int) -> list[Line]:
+def _text(size: _Size, text: str, style: str, max_rows: int) -> list[Line]:
     room = max(20, size.value + 1 + size.verdict)
     pad = " " * (2 + size.label)
-    return [line(pad, (row, style)) for row in wrap(text, room, limit=most)]
+    return [line(pad, (row, style)) for row in wrap(text, room, limit=max_rows)]
 
 
 def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Line]:
@@ -294,7 +296,7 @@ def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Li
     if flag is not None:
         facts = [flag.type.name, "repeatable" if flag.repeatable else ""]
         facts += [f"default {flag.default}" if flag.default else "", f"API {flag.since}" if flag.since else ""]
-        texts.append((f"{flag.spelled}  {', '.join(filter(None, facts))}", "strong"))
+        texts.append((f"{flag.display_name}  {', '.join(filter(None, facts))}", "strong"))
         texts.append((f"{flag.help}.", ""))
         if flag.type.hint and field.shape is not Shape.SWITCH and flag.type.name != "strings":
             texts.append((f"Value: {flag.type.hint}.", "muted"))
@@ -312,7 +314,7 @@ def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Li
 
 def foot_row(form: Form) -> Line:
     """Draws the legend below the fields."""
-    star = "* needed. " if any(field.needed for field in form.group.fields) else ""
+    star = "* needed. " if any(field.required for field in form.group.fields) else ""
     find, flags = form.keys.shown("form.find"), f"other flags of docker {sent_as(form.spec)}"
     rest = f"{find} finds the {flags}." if find else f"The sections have the {flags}."
     rest = rest if form.page == 0 and len(form.groups) > 1 else ""
@@ -323,14 +325,14 @@ def section_rows(form: Form, cells: int) -> list[Line]:
     """Draws the list of sections with the count of values, changes or errors in each; keys below it."""
     rows: list[Line] = [(("  SECTION", "muted"),)]
     for number, group in enumerate(form.groups):
-        here = number == form.page
+        current = number == form.page
         count = _count(form, group)
         room = max(4, cells - line_width(count) - 4)
-        title = fit(((group.title, "strong bold" if here else ""),), room)
-        bar = (sym("cursor") if here else " ", "accent")
+        title = fit(((group.title, "strong bold" if current else ""),), room)
+        bar = (sym("cursor") if current else " ", "accent")
         row = line(bar, " ", title, " ", count)
         pad = (" " * max(0, cells - line_width(row)), "")
-        rows.append(tuple((t, f"{s} on_sel" if here else s) for t, s in line(row, pad)))
+        rows.append(tuple((t, f"{s} on_sel" if current else s) for t, s in line(row, pad)))
     rows.append(BLANK)
     key = form.keys.shown
     sections = f"{key('form.section-before')} {key('form.section')}".strip()
@@ -359,26 +361,26 @@ def _count(form: Form, group: FieldGroup) -> Line:
     return ((f"{count} set", "muted"),) if count else ()
 
 
-def command_rows(form: Form, cells: int, most: int) -> list[Line]:
+def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
     """Draws the equivalent docker command, cut at ``most`` rows."""
-    text = redacted_text(form.judged.line)
+    text = redacted_text(form.validation.line)
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
     rows = command_lines(text, cells)
-    if len(rows) > most:
-        more = f" … {len(rows) - most} more rows"
-        rows = [*rows[: most - 1], line(*cut_line(rows[most - 1], max(8, cells - len(more))), (more, "faint"))]
+    if len(rows) > max_rows:
+        more = f" … {len(rows) - max_rows} more rows"
+        rows = [*rows[: max_rows - 1], line(*cut_line(rows[max_rows - 1], max(8, cells - len(more))), (more, "faint"))]
     return rows
 
 
 def button_row(form: Form, mark: str, cells: int) -> Line:
     """Draws the button with its effect, or the reason why it cannot be pressed."""
-    here = form.field is None and form.search is None
-    blocked = form.judged.request is None or (form.spec.edits and not form.touched) or form.sending
+    focused = form.field is None and form.search is None
+    blocked = form.validation.request is None or (form.spec.edits and not form.touched) or form.sending
     label = f"  {form.spec.button}{'…' if mark == 'production' and form.spec.edits else ''}  "
-    style = "onaccent on_accent bold" if here and not blocked else "strong bold on_field"
+    style = "onaccent on_accent bold" if focused and not blocked else "strong bold on_field"
     if blocked:
-        style = "muted on_fieldf" if here else "faint on_field"
+        style = "muted on_fieldf" if focused else "faint on_field"
     chip: Line = ((" PRODUCTION ", "strong bold on_prodbg"), ("  ", "")) if mark == "production" else ()
     return cut_line(line(" ", chip, (label, style), "   ", _state(form)), cells)
 
@@ -393,19 +395,19 @@ def _state(form: Form) -> Line:
     errors = [f for f in form.findings if f.severity is Severity.ERROR]
     if errors:
         if not errors[0].flag:
-            return bad(errors[0].sentence)
+            return bad(errors[0].message)
         where = next((g.title for g in form.groups if errors[0].flag in {x.name for x in g.fields}), "")
         text = f"{sym('fail')} {plural(len(errors), 'error')}{f' in {where}' if where else ''}"
         return line(
             (text, "err"), ("   ", ""), (form.keys.shown("form.error"), "strong bold"), (" goes to it", "muted")
         )
-    if form.judged.missing:
-        labels = [all_fields(form.spec)[name].label for name in form.judged.missing]
+    if form.validation.missing:
+        labels = [all_fields(form.spec)[name].label for name in form.validation.missing]
         labels = [labels[0], *(label[:1].lower() + label[1:] for label in labels[1:])]
         return ((f"{listing(labels)} {'is' if len(labels) == 1 else 'are'} needed.", "muted"),)
-    price = form.spec.edit.price(form.view) if form.spec.edit is not None else None
-    if price is not None:
-        return price
+    impact = form.spec.edit.impact(form.view) if form.spec.edit is not None else None
+    if impact is not None:
+        return impact
     warnings = [f for f in form.findings if f.severity is Severity.WARNING]
     if warnings:
         text = f"{sym('look')} {plural(len(warnings), 'warning')}"
@@ -422,17 +424,17 @@ def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
     if search is not None:
         rows.append(line((" Find a field  ", "strong bold"), *typed(search, max(10, cells - 18), "strong on_fieldf")))
     rows.append(BLANK)
-    found = form.matches
-    at = min(form.search_at, max(0, len(found) - 1))
-    for number, field in enumerate(found):
-        here = number == at
+    matches = form.matches
+    at = min(form.search_at, max(0, len(matches) - 1))
+    for number, field in enumerate(matches):
+        selected = number == at
         flag = f"--{field.name}" if field.flag is not None else field.name
         page = next((group.title for group in groups_of(form.spec) if field in group.fields), "")
-        row = line((sym("cursor") if here else " ", "accent"))
-        for text, style, size in ((field.label, "strong bold" if here else "", 26), (flag, "muted", 24)):
+        row = line((sym("cursor") if selected else " ", "accent"))
+        for text, style, size in ((field.label, "strong bold" if selected else "", 26), (flag, "muted", 24)):
             row = line(row, *fit(((text, style),), size), " ")
         row = cut_line(line(row, *fit(((page, "muted"),), 18), (field.help, "faint")), cells)
-        rows.append(tuple((t, f"{s} on_sel") for t, s in row) if here else row)
-    if not found:
+        rows.append(tuple((t, f"{s} on_sel") for t, s in row) if selected else row)
+    if not matches:
         rows.append(((" No field matches.", "muted"),))
     return rows, 2 + at

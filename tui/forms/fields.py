@@ -45,7 +45,7 @@ _ACRONYMS |= {"opt": "option", "pref": "preference", "cert": "certificate"}
 #: environment here), a label any bare word.
 _NAMED = re.compile(r"[^\s=]+=.*|[A-Z_][A-Z0-9_]*", re.DOTALL)
 _LABELLED = re.compile(r"[^\s=]+=.*|[\w./-]+", re.DOTALL)
-_BEGINNINGS = {id(ENV): _NAMED, id(LABEL): _LABELLED, id(NODE_LABEL): _LABELLED}
+_VALUE_PATTERNS = {id(ENV): _NAMED, id(LABEL): _LABELLED, id(NODE_LABEL): _LABELLED}
 #: Types whose short form holds no comma.
 _COMMA_SEPARATED = frozenset({"port", "network", "secret", "config"})
 
@@ -63,7 +63,7 @@ class ListItem:
 class ListSyntax:
     """Several values in one text, and back."""
 
-    begins: Callable[[str], bool] = lambda _: True
+    starts_value: Callable[[str], bool] = lambda _: True
     """Tells a new value behind ``NAME=VALUE`` and a separator from the rest of that value."""
     commas: bool = False
     """True where a bare comma separates values too, unless the text has a ``KEY=``."""
@@ -78,19 +78,19 @@ class ListSyntax:
 
     def items(self, text: str) -> tuple[ListItem, ...]:
         """Returns the values of a text with their places; empty ones too, so that the cursor is always in one."""
-        found: list[ListItem] = []
+        items: list[ListItem] = []
         at, separator = 0, "," if self.commas and "=" not in text else SEPARATOR
         while True:
             while text[at : at + 1] == " ":
                 at += 1
             item = _item(text, at, separator)
-            before = found[-1] if found else None
+            before = items[-1] if items else None
             if before is not None and self._continues(text, before, item):
-                found[-1] = ListItem(text[before.start : item.start] + item.value, before.start, item.end)
+                items[-1] = ListItem(text[before.start : item.start] + item.value, before.start, item.end)
             else:
-                found.append(item)
+                items.append(item)
             if item.end >= len(text):
-                return tuple(found)
+                return tuple(items)
             at = min(len(text), item.end + len(separator))
 
     def item_at(self, text: str, cursor: int) -> ListItem:
@@ -100,10 +100,10 @@ class ListSyntax:
 
     def _continues(self, text: str, before: ListItem, item: ListItem) -> bool:
         quoted = '"' in (text[before.start : before.start + 1], text[item.start : item.start + 1])
-        return bool(item.value) and "=" in before.value and not quoted and not self.begins(item.value)
+        return bool(item.value) and "=" in before.value and not quoted and not self.starts_value(item.value)
 
     def _quoted(self, value: str, first: bool) -> str:
-        alone = first or self.begins(value)
+        alone = first or self.starts_value(value)
         if alone and value[-1:] != "," and self.split(value) == (value,):
             return value
         return '"' + value.replace('"', '""') + '"'
@@ -112,9 +112,9 @@ class ListSyntax:
 def _item(text: str, start: int, separator: str) -> ListItem:
     if text[start : start + 1] == '"':
         end = _closing_quote(text, start)
-        behind = text[end + 1 :].lstrip(" ") if end > 0 else "x"
-        if behind in ("", ",") or behind.startswith(SEPARATOR):
-            after = text.find(",", end) if behind else len(text)
+        rest = text[end + 1 :].lstrip(" ") if end > 0 else "x"
+        if rest in ("", ",") or rest.startswith(SEPARATOR):
+            after = text.find(",", end) if rest else len(text)
             return ListItem(text[start + 1 : end].replace('""', '"'), start, after)
     end = text.find(separator, start)
     end = len(text) if end < 0 else end
@@ -159,7 +159,7 @@ class Field:
     spec: FieldSpec
     flag: Flag | None = None
     source: Source = Source.NONE
-    needed: bool = False
+    required: bool = False
 
     @property
     def help(self) -> str:
@@ -171,7 +171,7 @@ class Field:
         """The separators of several values."""
         if self.flag is None:
             return ListSyntax()
-        pattern = _BEGINNINGS.get(id(self.flag.type))
+        pattern = _VALUE_PATTERNS.get(id(self.flag.type))
         if pattern is not None:
             return ListSyntax(lambda part: pattern.fullmatch(part) is not None)
         return ListSyntax(commas=self.flag.type.name in _COMMA_SEPARATED or self.flag.type in (IP, DOMAIN, HOST))
@@ -201,30 +201,30 @@ def _groups(spec: FormSpec) -> Iterator[FieldGroup]:
     fields = {field.name: field for field in (*arguments(spec), *_flags(spec))}
     yield FieldGroup(ESSENTIALS, tuple(fields[name] for name in spec.essentials))
     for section in Section:
-        own = tuple(field for field in fields.values() if field.section is section)
-        if all(field.name in spec.essentials for field in own) and (not own or section is Section.BASIC):
+        members = tuple(field for field in fields.values() if field.section is section)
+        if all(field.name in spec.essentials for field in members) and (not members or section is Section.BASIC):
             continue
-        yield FieldGroup(spec.sections.get(section) or _TITLES.get(section, section.value), own)
+        yield FieldGroup(spec.sections.get(section) or _TITLES.get(section, section.value), members)
 
 
 def _flags(spec: FormSpec) -> Iterator[Field]:
     for flag in (*spec.verb.table.values(), *spec.extra.flags):
         if flag.name in spec.hidden:
             continue
-        own = spec.fields.get(flag.name, FieldSpec())
+        field_spec = spec.fields.get(flag.name, FieldSpec())
         if flag.is_bool:
             shape = Shape.SWITCH
         elif flag.repeatable:
             shape = Shape.LIST
-        elif own.lines and not flag.secret:
+        elif field_spec.lines and not flag.secret:
             shape = Shape.LINES
         else:
-            shape = Shape.CHOICE if flag.choices or own.choices is not None else Shape.TEXT
-        label = own.label or _in_words(flag.name.removeprefix(_PREFIXES.get(flag.section, "")))
-        yield Field(flag.name, label, flag.section, shape, own, flag, flag.source)
+            shape = Shape.CHOICE if flag.choices or field_spec.choices is not None else Shape.TEXT
+        label = field_spec.label or _label_from_name(flag.name.removeprefix(_PREFIXES.get(flag.section, "")))
+        yield Field(flag.name, label, flag.section, shape, field_spec, flag, flag.source)
 
 
-def _in_words(name: str) -> str:
+def _label_from_name(name: str) -> str:
     """Turns ``stop-grace-period`` into ``Stop grace period``."""
     text = " ".join(_ACRONYMS.get(word, word) for word in name.lower().split("-"))
     return text[:1].upper() + text[1:]
@@ -234,13 +234,24 @@ def _in_words(name: str) -> str:
 def arguments(spec: FormSpec) -> tuple[Field, ...]:
     """Returns the fields of the verb's arguments in order. An open end (``[COMMAND] [ARG...]``) is one field."""
     verb = spec.verb
-    count = verb.least + 1 if verb.most is None else verb.most
-    found = []
+    count = verb.min_args + 1 if verb.max_args is None else verb.max_args
+    fields = []
     for number in range(count):
         name = verb.argument(number)
-        own = spec.fields.get(name, FieldSpec())
+        field_spec = spec.fields.get(name, FieldSpec())
         source = verb.sources[min(number, len(verb.sources) - 1)] if verb.sources else Source.NONE
-        shape = Shape.WORDS if verb.most is None and number == count - 1 else Shape.TEXT
-        label = own.label or _in_words(name)
-        found.append(Field(name, label, own.section, shape, own, None, source, own.needed and number < verb.least))
-    return tuple(found)
+        shape = Shape.WORDS if verb.max_args is None and number == count - 1 else Shape.TEXT
+        label = field_spec.label or _label_from_name(name)
+        fields.append(
+            Field(
+                name,
+                label,
+                field_spec.section,
+                shape,
+                field_spec,
+                None,
+                source,
+                field_spec.required and number < verb.min_args,
+            )
+        )
+    return tuple(fields)

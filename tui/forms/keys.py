@@ -10,15 +10,15 @@ from tui.forms.model import Form
 
 
 def modes(form: Form) -> tuple[str, ...]:
-    """Returns the modes of ``tui.actions.keys.own`` that the form is in, the most specific first."""
+    """Returns the modes of ``tui.actions.keys.modes`` that the form is in, the most specific first."""
     if form.search is not None:
         return ("form.find",)
-    found = []
+    active = []
     if form.suggestions is not None:
-        found += ["form.chosen", "form.list"] if form.suggestions.chosen is not None else ["form.list"]
+        active += ["form.chosen", "form.list"] if form.suggestions.chosen is not None else ["form.list"]
     if form.about:
-        found.append("form.about")
-    return (*found, "form")
+        active.append("form.about")
+    return (*active, "form")
 
 
 def _select_match(form: Form, step: int) -> None:
@@ -30,39 +30,39 @@ def _show_about(form: Form, on: bool) -> None:
 
 
 #: The actions of ``tui.actions.keys.form_keys`` by id, but those of the page.
-ACTS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
+HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
     {
         "form.next": lambda form: form.move(1),
         "form.previous": lambda form: form.move(-1),
         "form.down": lambda form: form.move(1, rows=True),
         "form.up": lambda form: form.move(-1, rows=True),
         "form.enter": Form.enter,
-        "form.section": lambda form: form.turn(1),
-        "form.section-before": lambda form: form.turn(-1),
-        "form.find": Form.begin_search,
+        "form.section": lambda form: form.switch_page(1),
+        "form.section-before": lambda form: form.switch_page(-1),
+        "form.find": Form.open_search,
         "form.values": Form.list_all,
         "form.about": lambda form: _show_about(form, not form.about),
         "form.about-close": lambda form: _show_about(form, False),
-        "form.as-read": Form.as_it_was,
-        "form.changed": Form.turn_only_changed,
+        "form.as-read": Form.reset_field,
+        "form.changed": Form.toggle_only_changed,
         "form.list-down": lambda form: form.select(1),
         "form.list-up": lambda form: form.select(-1),
-        "form.list-take": Form.take,
+        "form.list-take": Form.accept_suggestion,
         "form.list-close": Form.close_list,
         "form.find-down": lambda form: _select_match(form, 1),
         "form.find-up": lambda form: _select_match(form, -1),
-        "form.find-go": lambda form: form.end_search(go=True),
-        "form.find-close": lambda form: form.end_search(go=False),
+        "form.find-go": lambda form: form.close_search(go=True),
+        "form.find-close": lambda form: form.close_search(go=False),
     }
 )
 
 
 def press(form: Form, key: str, character: str | None) -> bool:
     """Handles a key in a form outside of a page; ``False`` where it means nothing."""
-    found = form.keys.find(key, modes(form))
-    if found is None or found.id not in ACTS or (found.id == "form.changed" and not form.spec.edits):
+    action = form.keys.find(key, modes(form))
+    if action is None or action.id not in HANDLERS or (action.id == "form.changed" and not form.spec.edits):
         return type_key(form, key, character)
-    ACTS[found.id](form)
+    HANDLERS[action.id](form)
     return True
 
 

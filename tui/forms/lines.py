@@ -12,7 +12,7 @@ def good(text: str) -> Line:
     return ((f"{sym('check')} ", "ok"), (text, "muted"))
 
 
-def doubt(text: str) -> Line:
+def caution(text: str) -> Line:
     """Draws ``▲ tunnel``."""
     return ((f"{sym('look')} ", "warn"), (text, ""))
 

@@ -18,9 +18,9 @@ from backends.change.service.edit import KEYS, before_equals
 from backends.change.service.ports import parse_ports, show_port
 from backends.change.spec import as_object
 from tui.forms.fields import Shape, all_fields
-from tui.forms.judge import judge
 from tui.forms.model import Form
 from tui.forms.spec import Original, Values
+from tui.forms.validation import validate
 
 
 class Side(Enum):
@@ -39,23 +39,23 @@ class MergeRow:
     field: str
     key: str
     """The key in a list; empty for a field with one value."""
-    read: tuple[str, ...]
+    base: tuple[str, ...]
     theirs: tuple[str, ...]
     yours: tuple[str, ...]
-    beside: str = ""
+    renamed: str = ""
     """Yours under a free key; empty where there is none."""
 
     @property
     def conflict(self) -> bool:
         """True if both sides changed it, each to another value."""
-        return self.read != self.theirs and self.read != self.yours and self.theirs != self.yours
+        return self.base != self.theirs and self.base != self.yours and self.theirs != self.yours
 
     @property
     def default(self) -> Side | None:
         """The side that is taken without asking; ``None`` for a conflict."""
         if self.conflict:
             return None
-        return Side.YOURS if self.read == self.theirs else Side.THEIRS
+        return Side.YOURS if self.base == self.theirs else Side.THEIRS
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +78,7 @@ class EditMerge:
         if values == dict(self.now.values):
             return ""
         gathered = replace(view.gathered, original=self.now)
-        return judge(replace(view, values=values, gathered=gathered, request=None, findings=(), memo={})).line
+        return validate(replace(view, values=values, gathered=gathered, request=None, findings=(), memo={})).line
 
 
 def merge(form: Form, outcome: Outcome) -> EditMerge | None:
@@ -92,23 +92,32 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
     return EditMerge(form, now, merge_rows(original.values, now.values, form.values, lists))
 
 
-def merge_rows(read: Values, theirs: Values, yours: Values, lists: Sequence[str]) -> tuple[MergeRow, ...]:
+def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]) -> tuple[MergeRow, ...]:
     """Returns all differing values, conflicts first. ``lists`` are the fields with several values."""
-    found: list[MergeRow] = []
+    rows: list[MergeRow] = []
     published = _published(theirs)
-    for name in dict.fromkeys((*theirs, *yours, *read)):
-        old, others, own = (tuple(side.get(name, ())) for side in (read, theirs, yours))
+    for name in dict.fromkeys((*theirs, *yours, *base)):
+        old, others, own = (tuple(side.get(name, ())) for side in (base, theirs, yours))
         if old == others == own:
             continue
         keyed = [_keyed(name, side) for side in (old, others, own)]
         if name not in lists or name in _ORDERED or None in keyed:
-            found.append(MergeRow(name, "", old, others, own))
+            rows.append(MergeRow(name, "", old, others, own))
             continue
-        was, there, here = (each or {} for each in keyed)
-        for key in dict.fromkeys((*there, *here, *was)):
-            mine = _one(here, key)
-            found.append(MergeRow(name, key, _one(was, key), _one(there, key), mine, _beside(name, mine, published)))
-    differing = [row for row in found if row.read != row.theirs or row.read != row.yours]
+        was, their_values, your_values = (each or {} for each in keyed)
+        for key in dict.fromkeys((*their_values, *your_values, *was)):
+            mine = _value_at(your_values, key)
+            rows.append(
+                MergeRow(
+                    name,
+                    key,
+                    _value_at(was, key),
+                    _value_at(their_values, key),
+                    mine,
+                    _on_free_port(name, mine, published),
+                )
+            )
+    differing = [row for row in rows if row.base != row.theirs or row.base != row.yours]
     return tuple(sorted(differing, key=lambda row: not row.conflict))
 
 
@@ -124,7 +133,7 @@ def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]
             continue
         texts = list(values.get(row.field, ()))
         if side is Side.BOTH:
-            texts.append(row.beside)
+            texts.append(row.renamed)
         elif row.theirs and row.theirs[0] in texts:
             at = texts.index(row.theirs[0])
             texts[at : at + 1] = row.yours
@@ -134,7 +143,7 @@ def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]
     return {name: texts for name, texts in values.items() if texts}
 
 
-def _one(values: Mapping[str, str], key: str) -> tuple[str, ...]:
+def _value_at(values: Mapping[str, str], key: str) -> tuple[str, ...]:
     return (values[key],) if key in values else ()
 
 
@@ -159,23 +168,23 @@ def _keyed(name: str, texts: Sequence[str]) -> dict[str, str] | None:
     """Values by key; ``None`` where a key is missing or ambiguous."""
     key: Callable[[str], str] = _KEYS.get(name, str)
     try:
-        found = {key(text): text for text in texts}
+        by_key = {key(text): text for text in texts}
     except (BadValue, KeyError):
         return None
-    return found if len(found) == len(texts) else None
+    return by_key if len(by_key) == len(texts) else None
 
 
 def _published(values: Values) -> set[int]:
-    found: set[int] = set()
+    ports: set[int] = set()
     for text in values.get("publish", ()):
         try:
-            found |= {int(port.get("PublishedPort") or 0) for port in parse_ports(text)}
+            ports |= {int(port.get("PublishedPort") or 0) for port in parse_ports(text)}
         except BadValue:
             continue
-    return found
+    return ports
 
 
-def _beside(name: str, yours: Sequence[str], published: set[int]) -> str:
+def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
     """Moves your port to the next published port that they left free."""
     if name != "publish" or not yours:
         return ""

@@ -9,24 +9,24 @@ from dataclasses import dataclass, replace
 
 from backends.api import Engine
 from backends.change.candidates import Candidate, CompletionContext, candidates
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Source
-from backends.change.cli.surroundings import Surroundings
 from backends.change.completion import value_candidates
 from backends.change.diagnostic import Diagnostic, Severity
 from backends.change.request import Request
 from tui.actions.keys.form_keys import FORM_KEYS
-from tui.actions.keys.own import OwnKeys
-from tui.actions.line.paths import engine_here, paths
+from tui.actions.keys.modes import ModeKeys
+from tui.actions.line.paths import is_local_engine, paths
 from tui.forms.fields import Field, FieldGroup, ListItem, Shape, all_fields, groups_of
-from tui.forms.judge import Judged, field_name, judge
-from tui.forms.spec import FormSpec, FormView, Gathered, Offer, Original, Values
+from tui.forms.spec import FieldOffer, FormSpec, FormView, Gathered, Original, Values
+from tui.forms.validation import Validation, field_name, validate
 from tui.forms.values import cleaned, values_of
 from tui.frame.line_edit import LineEdit
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
-_KEYS = OwnKeys(FORM_KEYS)
+_KEYS = ModeKeys(FORM_KEYS)
 #: Longest text of a field: more than a kernel takes as one variable.
-LONGEST = 131_072
+MAX_FIELD_LENGTH = 131_072
 #: Largest file that is read while its path is typed, in bytes.
 _LARGEST_FILE = 1 << 20
 #: Sources whose values must exist: the first match is selected, so that ``tab`` takes it.
@@ -74,9 +74,11 @@ class Suggestions:
 class Form:
     """Form being filled in. ``moment`` is set from outside as the cluster changes; ``judged`` follows."""
 
-    def __init__(self, spec: FormSpec, moment: Moment, known: CompletionContext, around: Surroundings) -> None:
-        self.spec, self.moment, self.around = spec, moment, around
-        self._known = known
+    def __init__(
+        self, spec: FormSpec, ctx: RenderContext, completion: CompletionContext, environment: CommandEnvironment
+    ) -> None:
+        self.spec, self.ctx, self.environment = spec, ctx, environment
+        self._completion = completion
         self.keys = _KEYS
         """The present key bindings, for texts that name them."""
         self.gathered = Gathered()
@@ -109,7 +111,7 @@ class Form:
         """The engine's last error, until its field is changed."""
         self._raw: dict[str, tuple[str, ...]] = {}
         self._undo: list[dict[str, tuple[str, ...]]] = []
-        self._judged: tuple[object, Judged] | None = None
+        self._validation: tuple[object, Validation] | None = None
         if spec.first and not self.ready:  # what is typed while the form loads belongs there too
             self.go(spec.first)
         self._enter()
@@ -128,14 +130,14 @@ class Form:
         return original.values if original is not None else {}
 
     @property
-    def began_with(self) -> Values:
+    def initial_values(self) -> Values:
         """The values as read, or those that a new form was filled in with."""
         return self.saved or self.gathered.values or {}
 
     @property
     def touched(self) -> bool:
         """True once anything was filled in or changed."""
-        return self.values != cleaned(self.began_with)
+        return self.values != cleaned(self.initial_values)
 
     def changed(self, name: str) -> bool:
         """Tells if a field of an edit differs from what was read."""
@@ -158,7 +160,7 @@ class Form:
         """Replaces all values by those of a request of the form's verb."""
         self.fill(values_of(self.spec, request))
 
-    def begin(self, gathered: Gathered) -> None:
+    def load(self, gathered: Gathered) -> None:
         """Takes the engine's answers. Their values are used in the fields in which nothing was typed so far."""
         fresh = self.gathered.original is None
         typed_into = bool(self._raw) and (self.ready or bool(self.draft_since))
@@ -186,7 +188,7 @@ class Form:
         if field is not None and field.name == name:
             self._enter(-1)
 
-    def as_it_was(self) -> None:
+    def reset_field(self) -> None:
         """Resets the field to what was read; if it is so already, undoes the last filling of all fields."""
         field = self.field
         old = self.saved.get(field.name, ()) if field is not None else ()
@@ -199,35 +201,35 @@ class Form:
     # Judgement
 
     @property
-    def judged(self) -> Judged:
+    def validation(self) -> Validation:
         """The request and its errors, computed once for each state."""
         field = self.field
-        here = field.name if field is not None else ""
-        key = (self.values, self.moment.snapshot, self.gathered, here)
-        if self._judged is None or self._judged[0] != key:
+        focused = field.name if field is not None else ""
+        key = (self.values, self.ctx.snapshot, self.gathered, focused)
+        if self._validation is None or self._validation[0] != key:
             gathered = self.gathered
-            known = replace(
-                self._known, snapshot=self.moment.snapshot, addresses=gathered.addresses, routes=gathered.routes
+            completion = replace(
+                self._completion, snapshot=self.ctx.snapshot, addresses=gathered.addresses, routes=gathered.routes
             )
-            view = FormView(self.spec, self.values, self.moment, known, gathered, here, self.around)
-            self._judged = (key, judge(view))
-        return self._judged[1]
+            view = FormView(self.spec, self.values, self.ctx, completion, gathered, focused, self.environment)
+            self._validation = (key, validate(view))
+        return self._validation[1]
 
     @property
     def view(self) -> FormView:
         """The argument of the form's functions."""
-        return self.judged.view
+        return self.validation.view
 
     @property
     def findings(self) -> tuple[Diagnostic, ...]:
         """All errors, warnings and notes, the engine's refusal first."""
-        own = self.judged.view.findings
-        return (self.refused, *own) if self.refused is not None else own
+        findings = self.validation.view.findings
+        return (self.refused, *findings) if self.refused is not None else findings
 
-    def refuse(self, sentence: str, flag: str, instead: str = "") -> None:
+    def refuse(self, message: str, flag: str, instead: str = "") -> None:
         """Shows the engine's error at its field and goes there."""
         name = field_name(flag, all_fields(self.spec))
-        self.refused = Diagnostic(sentence, name, Severity.ERROR, instead)
+        self.refused = Diagnostic(message, name, Severity.ERROR, instead)
         if name:
             self.go(name)
 
@@ -239,8 +241,8 @@ class Form:
         """Goes to the next field with an error; ``False`` where there is none."""
         order = list(all_fields(self.spec))
         bad = {f.flag for f in self.findings if f.flag and f.severity is Severity.ERROR}
-        here = order.index(self.field.name) if self.field is not None else -1
-        return bool(bad) and self.go(min(bad, key=lambda name: (order.index(name) - here - 1) % len(order)))
+        current = order.index(self.field.name) if self.field is not None else -1
+        return bool(bad) and self.go(min(bad, key=lambda name: (order.index(name) - current - 1) % len(order)))
 
     # The cursor
 
@@ -307,7 +309,7 @@ class Form:
             return self.go(name, row)
         return False
 
-    def turn(self, by: int) -> None:
+    def switch_page(self, by: int) -> None:
         """Goes to another page."""
         self._leave()
         self.only_changed = False
@@ -318,9 +320,9 @@ class Form:
     def open_page(self, number: int) -> None:
         """Goes to a page by its number."""
         if 0 <= number < len(self.groups):
-            self.turn(number - self.page)
+            self.switch_page(number - self.page)
 
-    def to(self, at: int, row: int = 0) -> None:
+    def focus(self, at: int, row: int = 0) -> None:
         """Goes to a field of the page by its number; one past the last is the button."""
         self._leave()
         self.at = max(0, min(at, len(self.group.fields)))
@@ -346,7 +348,7 @@ class Form:
         else:
             self.move(1, rows=True)
 
-    def turn_only_changed(self) -> None:
+    def toggle_only_changed(self) -> None:
         """Shows only changed fields, or all."""
         name = self.field.name if self.field is not None else ""
         self._leave()
@@ -385,7 +387,7 @@ class Form:
     def type(self, edit: LineEdit, *, open_list: bool = True) -> None:
         """Replaces the text at the cursor."""
         field = self.field
-        if field is None or self.frozen or (len(edit.text) > LONGEST and not field.spec.lines):
+        if field is None or self.frozen or (len(edit.text) > MAX_FIELD_LENGTH and not field.spec.lines):
             return
         moved_only = edit.text == self.edit.text
         self.edit = edit
@@ -414,13 +416,13 @@ class Form:
         rows = [row for row in text.replace("\r\n", "\n").replace("\r", "\n").split("\n") if row.strip()]
         if field.shape is Shape.LIST and len(rows) > 1:
             old = [value for value in self._raw.get(field.name, ()) if value]
-            new = [LineEdit().insert(row.strip()).text[:LONGEST] for row in rows]
+            new = [LineEdit().insert(row.strip()).text[:MAX_FIELD_LENGTH] for row in rows]
             self.set(field.name, [*old, *(value for value in new if value)])
             return
         if field.spec.lines:
             self.type(self.edit.insert_text(text if len(rows) > 1 else text.strip("\r\n")))
         else:
-            self.type(self.edit.insert(text.strip("\r\n")[: LONGEST + 1]))
+            self.type(self.edit.insert(text.strip("\r\n")[: MAX_FIELD_LENGTH + 1]))
 
     # Suggestions
 
@@ -448,14 +450,14 @@ class Form:
         item = self._item(field)
         if not item.value and not even_empty:
             return
-        found = _candidates(field, item.value, self.view)
-        exact = any(one.text == item.value and not one.makes for one in found)
-        if not found or (len(found) == 1 and exact):
+        items = _candidates(field, item.value, self.view)
+        exact = any(one.text == item.value and not one.creates for one in items)
+        if not items or (len(items) == 1 and exact):
             return
         # A candidate that would have to be created first is never selected by itself.
-        first = found[0]
-        fits = bool(item.value) and not exact and not first.makes and item.value.lower() in first.text.lower()
-        self.suggestions = Suggestions(found, item, 0 if fits and (field.source in _CLOSED or first.more) else -1)
+        first = items[0]
+        fits = bool(item.value) and not exact and not first.creates and item.value.lower() in first.text.lower()
+        self.suggestions = Suggestions(items, item, 0 if fits and (field.source in _CLOSED or first.more) else -1)
 
     def relist(self) -> None:
         """Updates wanted suggestions after a change of the cluster; the selected one stays selected."""
@@ -474,22 +476,22 @@ class Form:
         if self.suggestions is not None:
             self.suggestions = self.suggestions.moved(step)
 
-    def take(self) -> bool:
+    def accept_suggestion(self) -> bool:
         """Takes the selected suggestion; ``False`` where there is none."""
         chosen, field = self.suggestions.chosen if self.suggestions is not None else None, self.field
         if chosen is None or field is None or self.suggestions is None:
             return False
-        if chosen.makes:
+        if chosen.creates:
             self.to_create = chosen
         else:
             self._insert(field, self.suggestions.replaces, chosen)
         return True
 
-    def take_created(self, wanted: Candidate, name: str) -> None:
+    def accept_created(self, candidate: Candidate, name: str) -> None:
         """Takes a suggestion that was created meanwhile, under the name it got."""
         field = self.field
         if field is not None:
-            self._insert(field, self._item(field), Candidate(wanted.text.removesuffix(wanted.makes) + name))
+            self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))
 
     def _insert(self, field: Field, item: ListItem, chosen: Candidate) -> None:
         text = field.syntax.join([chosen.text]) if field.shape is Shape.LIST and not chosen.more else chosen.text
@@ -497,18 +499,18 @@ class Form:
         self.type(LineEdit(whole, item.start + len(text)), open_list=chosen.more)
 
     @property
-    def offer(self) -> Offer | None:
+    def offer(self) -> FieldOffer | None:
         """The suggested value at the cursor."""
         field = self.field
         return field.spec.offer(self.view) if field is not None else None
 
-    def take_offer(self) -> bool:
+    def accept_offer(self) -> bool:
         """Takes the selected or first suggestion of an open list, else the offer, else opens the list; ``False`` where
         there is none of these."""
         if self.suggestions is not None:
             if self.suggestions.chosen is None:
                 self.select(1)
-            return self.take()
+            return self.accept_suggestion()
         field, offer = self.field, self.offer
         if field is None or offer is None:
             return self.list_all()
@@ -540,9 +542,9 @@ class Form:
         at = texts.index(now) if now in texts else (0 if by > 0 else -1)
         if letter:
             order = [*texts[at + 1 :], *texts[: at + 1]]
-            wanted = next((text for text in order if text.lower().startswith(letter.lower())), None)
-            if wanted is not None:
-                self.set(field.name, (wanted,))
+            match = next((text for text in order if text.lower().startswith(letter.lower())), None)
+            if match is not None:
+                self.set(field.name, (match,))
         elif texts:
             self.set(field.name, (texts[(at + by) % len(texts)],))
 
@@ -552,24 +554,24 @@ class Form:
     def matches(self) -> tuple[Field, ...]:
         """Fields with all words of the search in label, flag or help; those called so come first."""
         text = " ".join(self.search.text.lower().split()) if self.search is not None else ""
-        found = [
+        fields = [
             field
             for field in all_fields(self.spec).values()
             if all(word in f"{field.label} --{field.name} {field.help}".lower() for word in text.split())
         ]
-        return tuple(sorted(found, key=lambda f: [not name.lower().startswith(text) for name in (f.label, f.name)]))
+        return tuple(sorted(fields, key=lambda f: [not name.lower().startswith(text) for name in (f.label, f.name)]))
 
-    def begin_search(self) -> None:
+    def open_search(self) -> None:
         """Opens *find a field*."""
         self.search, self.search_at = LineEdit(), 0
         self.close_list()
 
-    def end_search(self, *, go: bool) -> None:
+    def close_search(self, *, go: bool) -> None:
         """Closes *find a field*, and goes to the selected one."""
-        found = self.matches
+        matches = self.matches
         self.search = None
-        if go and found:
-            self.go(found[min(self.search_at, len(found) - 1)].name)
+        if go and matches:
+            self.go(matches[min(self.search_at, len(matches) - 1)].name)
 
 
 def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ...]:
@@ -579,31 +581,31 @@ def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ..
         return tuple(field.spec.suggest(view, typed))
     if field.flag is not None:
         others = set(view.list(field.name)) - {typed} if field.shape is Shape.LIST else set()
-        return tuple(one for one in value_candidates(field.flag, typed, view.known) if one.text not in others)
-    wanted = typed.lower()
-    fitting = [one for one in candidates(field.source, view.known) if wanted in one.text.lower()]
-    return tuple(sorted(fitting, key=lambda one: not one.text.lower().startswith(wanted)))
+        return tuple(one for one in value_candidates(field.flag, typed, view.completion) if one.text not in others)
+    needle = typed.lower()
+    fitting = [one for one in candidates(field.source, view.completion) if needle in one.text.lower()]
+    return tuple(sorted(fitting, key=lambda one: not one.text.lower().startswith(needle)))
 
 
-def new_form(spec: FormSpec, moment: Moment, engine: Engine, keys: OwnKeys) -> Form:
+def new_form(spec: FormSpec, ctx: RenderContext, engine: Engine, keys: ModeKeys) -> Form:
     """Makes an empty form that completes and checks with the environment and files of this machine."""
-    snapshot, version = moment.snapshot, engine.api_version
-    here = engine_here(engine.endpoint, snapshot)
-    known = CompletionContext(snapshot, dict(os.environ), api_version=version, paths=paths, here=here)
-    form = Form(spec, moment, known, Surroundings(read_file=_read_small_file, api_version=version))
+    snapshot, version = ctx.snapshot, engine.api_version
+    is_local = is_local_engine(engine.endpoint, snapshot)
+    completion = CompletionContext(snapshot, dict(os.environ), api_version=version, paths=paths, is_local=is_local)
+    form = Form(spec, ctx, completion, CommandEnvironment(read_file=_read_small_file, api_version=version))
     form.keys = keys
     return form
 
 
 def _read_small_file(path: str) -> bytes:
     """Reads a small regular file; raises ``OSError`` for others: a path being typed may name a pipe or a disk."""
-    found = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+    fd = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     try:
-        about = os.fstat(found)
-        if not stat.S_ISREG(about.st_mode):
+        info = os.fstat(fd)
+        if not stat.S_ISREG(info.st_mode):
             raise OSError(0, "is no regular file")
-        if about.st_size > _LARGEST_FILE:
+        if info.st_size > _LARGEST_FILE:
             raise OSError(0, "is larger than 1 MiB")
-        return os.read(found, _LARGEST_FILE)
+        return os.read(fd, _LARGEST_FILE)
     finally:
-        os.close(found)
+        os.close(fd)

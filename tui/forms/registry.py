@@ -7,18 +7,18 @@ from importlib import import_module
 from backends.change.verbs import verb_named
 from backends.model import Key
 from tui.forms.spec import FormSpec
-from tui.places import Place
+from tui.locations import Location
 
 #: Form id to ``module:name`` of its spec.
 FORMS: dict[str, str] = {
     "network-create": "tui.forms.network.create:SPEC",
     "network-shared": "tui.forms.network.shared:SPEC",
-    "network-mesh": "tui.forms.network.mesh:SPEC",
+    "network-mesh": "tui.forms.network.ingress:SPEC",
     "network-connect": "tui.forms.network.connect:SPEC",
     "volume-create": "tui.forms.storage:VOLUME",
     "image-pull": "tui.forms.storage:PULL",
     "container-run": "tui.forms.container.run:SPEC",
-    "container-again": "tui.forms.container.again:SPEC",
+    "container-again": "tui.forms.container.duplicate:SPEC",
     "service-create": "tui.forms.service.create:SPEC",
     "swarm-init": "tui.forms.swarm.init:SPEC",
     "swarm-update": "tui.forms.swarm.update:SPEC",
@@ -61,15 +61,15 @@ def sent_as(spec: FormSpec) -> str:
     """Returns the command that a form sends: ``service update``, although its fields are of ``service create``."""
     words = next((words for words, form_id in BY_WORDS.items() if form_id == spec.id), ())
     verb = verb_named(*words)
-    return verb.typed if verb is not None else spec.verb.typed
+    return verb.short_name if verb is not None else spec.verb.short_name
 
 
-def form_place(form_id: str, key: Key | None = None, line: str = "") -> Place:
+def form_location(form_id: str, key: Key | None = None, line: str = "") -> Location:
     """Makes the place of a form; a docker command fills it when it opens."""
-    return Place("form", (key,) if key is not None else (), argument=f"{form_id} {line}".strip())
+    return Location("form", (key,) if key is not None else (), argument=f"{form_id} {line}".strip())
 
 
-def split_argument(place: Place) -> tuple[str, str]:
+def split_argument(location: Location) -> tuple[str, str]:
     """Returns (form id, docker command) of a form's place."""
-    name, _, line = place.argument.partition(" ")
+    name, _, line = location.argument.partition(" ")
     return name, line

@@ -7,18 +7,18 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from backends.change.candidates import Candidate, CompletionContext
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Section
-from backends.change.cli.surroundings import Surroundings
 from backends.change.diagnostic import Diagnostic, Severity
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
 from backends.change.network.users import seen_from
 from backends.change.request import Request
 from backends.change.verbs import AnyVerb
 from backends.errors import BackendError
 from backends.model import Key, Snapshot
-from tui.places import Place
-from tui.tables.spec import Moment
+from tui.locations import Location
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ class Original:
 class Gathered:
     """Answers of the engine to ``FormSpec.gather``; unknown parts stay empty."""
 
-    routes: Sequence[Route] = ()
+    routes: Sequence[SubnetRoute] = ()
     addresses: Sequence[tuple[str, str]] = ()
     """(address, interface) of the engine's machine."""
     extra: Any = None
@@ -65,10 +65,10 @@ class Gathered:
 
 
 @dataclass(frozen=True, slots=True)
-class Offer:
+class FieldOffer:
     """A suggested value, taken by ``^o``."""
 
-    words: str
+    label: str
     """``8002``, shown as ``^o takes 8002``."""
     values: tuple[str, ...]
     """All values of the field afterwards."""
@@ -80,12 +80,12 @@ class FormView:
 
     spec: FormSpec
     values: Values
-    moment: Moment
-    known: CompletionContext
+    ctx: RenderContext
+    completion: CompletionContext
     gathered: Gathered = Gathered()
-    here: str = ""
+    focused: str = ""
     """The field with the cursor."""
-    around: Surroundings = field(default_factory=lambda: Surroundings(environ={}))
+    environment: CommandEnvironment = field(default_factory=lambda: CommandEnvironment(environ={}))
     request: Request | None = None
     """The request so far, without unreadable values; ``None`` where they make none."""
     findings: tuple[Diagnostic, ...] = ()
@@ -95,8 +95,8 @@ class FormView:
     @property
     def snapshot(self) -> Snapshot:
         """The cluster as the engine that gets the request sees it."""
-        known: Snapshot = self.once("snapshot", lambda: self.spec.engine.snapshot(self))
-        return known
+        snapshot: Snapshot = self.once("snapshot", lambda: self.spec.engine.snapshot(self))
+        return snapshot
 
     @property
     def original(self) -> Original | None:
@@ -146,14 +146,14 @@ class FieldSpec:
     verdict: Verdict = no_line
     """Right of the value: ``✓ free``."""
     below: Verdict = no_line
-    offer: Callable[[FormView], Offer | None] = no_line
+    offer: Callable[[FormView], FieldOffer | None] = no_line
     suggest: Callable[[FormView, str], Sequence[Candidate]] | None = None
     """Completions of the typed text, in place of the flag's own."""
     choices: Callable[[FormView], Sequence[Candidate]] | None = None
     """Closed choices, taken with ``← →``, in place of the flag's own."""
     fixed: str = ""
     """Why the field cannot be changed, as a sentence."""
-    needed: bool = True
+    required: bool = True
     """False for a needed argument in whose place another field may be filled in."""
     placeholder: str = ""
     """Stands for an argument in checks while it is empty."""
@@ -191,7 +191,7 @@ class ExtraFields:
 
 
 def _seen_from_node(view: FormView) -> Snapshot:
-    return seen_from(view.moment.snapshot, view.spec.engine.node(view))
+    return seen_from(view.ctx.snapshot, view.spec.engine.node(view))
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +212,7 @@ class Editing:
     """The update that turns the original into the fields' values."""
     specs: Callable[[FormView, Request], tuple[Any, Any] | None] | None = None
     """(spec before, spec after), for checks; ``None`` while one of them is unknown."""
-    price: Verdict = no_line
+    impact: Verdict = no_line
     """Effect shown beside the button: ``3 tasks restart``."""
     fill: Callable[[FormView, Request], Values | str] | None = None
     """Field values after a pasted update line, or why it does not apply."""
@@ -226,7 +226,7 @@ def _no_side(_: FormView, cells: int) -> Sequence[Line]:
     return ()
 
 
-def _nothing_more(_: FormView) -> None:
+def _no_follow_up(_: FormView) -> None:
     return
 
 
@@ -262,14 +262,14 @@ class FormSpec:
     """The right column at a width in cells."""
     checks: Callable[[FormView], Sequence[Diagnostic]] = _no_findings
     """Findings beside those of ``backends.change.plan``."""
-    compiled: Callable[[Any, Surroundings], object] = lambda *_: None
+    compiled: Callable[[Any, CommandEnvironment], object] = lambda *_: None
     """Compiles the verb's request as far as that needs no engine. Raises ``BadCommand`` with all that is wrong: checks
     alone would report only the first."""
     gather: Callable[[Cluster, tuple[Key, ...]], Awaitable[Gathered]] | None = None
     """Asks the engine when the form opens. May raise ``BackendError``."""
-    done: Callable[[FormView, Outcome], Place] | None = None
+    done: Callable[[FormView, Outcome], Location] | None = None
     """The place to show afterwards; ``None``: the object in ``view``."""
-    ended: Callable[[FormView], Request | None] = _nothing_more
+    follow_up: Callable[[FormView], Request | None] = _no_follow_up
     """A change that is planned and asked about once this one has gone well to its end."""
     editor: bool = False
     """True where the user's own editor opens first, with the text of the form."""

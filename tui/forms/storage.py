@@ -15,7 +15,7 @@ from backends.change.volume.verbs import VolumeCreate
 from backends.model import Key, Kind
 from tui.forms.network import facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Gathered, TargetEngine, Values
-from tui.places import Place
+from tui.locations import Location
 
 
 def _without_node(values: Values) -> Values:
@@ -30,12 +30,12 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     return Gathered(values={"node": (node.name,)})
 
 
-def _made(view: FormView, outcome: Outcome) -> Place:
+def _done(view: FormView, outcome: Outcome) -> Location:
     """The list with the cursor on the new volume or image."""
-    node_id = facts.node_id(view) or view.moment.snapshot.node_id
+    node_id = facts.node_id(view) or view.ctx.snapshot.node_id
     kind = Kind.IMAGE if view.spec is PULL else Kind.VOLUME
-    id = nested(outcome.answers[0], "Image") if kind is Kind.IMAGE else "".join(outcome.ids[:1])
-    return Place(view.spec.view, cursor=Key(kind, f"{node_id}/{id}"))
+    id = nested(outcome.responses[0], "Image") if kind is Kind.IMAGE else "".join(outcome.ids[:1])
+    return Location(view.spec.view, cursor=Key(kind, f"{node_id}/{id}"))
 
 
 _NODE = FieldSpec("On node", verdict=facts.node_verdict, choices=facts.nodes)
@@ -64,7 +64,7 @@ VOLUME = FormSpec(
     extra=_extra("Node that keeps the data; services find the volume there alone"),
     engine=_ENGINE,
     gather=_gather,
-    done=_made,
+    done=_done,
 )
 PULL = FormSpec(
     id="image-pull",
@@ -83,5 +83,5 @@ PULL = FormSpec(
     extra=_extra("Node that gets the image; :fetch pulls on all that need it"),
     engine=_ENGINE,
     gather=_gather,
-    done=_made,
+    done=_done,
 )

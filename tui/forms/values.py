@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.flags import OptionSet
-from backends.change.cli.surroundings import Surroundings
 from backends.change.cli.value_types import COMMAND
 from backends.change.cli.words import command_words, first_command
 from backends.change.line import docker_words, is_change, parse_line
@@ -18,7 +18,7 @@ from tui.forms.spec import FormSpec, Values
 
 
 @dataclass(frozen=True, slots=True)
-class Built:
+class BuildResult:
     """A request, or why the values make none."""
 
     request: Request | None
@@ -27,47 +27,47 @@ class Built:
     """Needed arguments that are empty; their placeholders stand in the request."""
 
 
-def build(spec: FormSpec, values: Values) -> Built:
+def build(spec: FormSpec, values: Values) -> BuildResult:
     """Makes the request of the verb for these values. Texts of flags stand in it as typed, right or wrong."""
-    words: list[str] = []
+    args: list[str] = []
     missing: set[str] = set()
-    given = spec.extra.to_flags(values)
+    flag_values = spec.extra.to_flags(values)
     for field in arguments(spec):
-        text = given.get(field.name, ("",))[0]
+        text = flag_values.get(field.name, ("",))[0]
         if field.shape is Shape.WORDS:
             try:
-                words += command_words(text) if text else []
+                args += command_words(text) if text else []
             except ValueError as error:
-                return Built(None, (FlagError(f"{field.label}: {error}.", field.name, instead=COMMAND.hint),))
+                return BuildResult(None, (FlagError(f"{field.label}: {error}.", field.name, instead=COMMAND.hint),))
         elif text.strip():
-            words.append(text)
-        elif field.needed:
+            args.append(text)
+        elif field.required:
             missing.add(field.name)
-            words.append(field.spec.placeholder or field.name)
+            args.append(field.spec.placeholder or field.name)
     table = spec.verb.table
-    flags = {name: texts for name, texts in given.items() if name in table}
+    flags = {name: texts for name, texts in flag_values.items() if name in table}
     try:
-        request = spec.extra.into(values, spec.verb.request.read(tuple(words), OptionSet.of(table, flags)))
+        request = spec.extra.into(values, spec.verb.request.read(tuple(args), OptionSet.of(table, flags)))
     except BadCommand as refused:
-        return Built(None, refused.errors, frozenset(missing))
-    return Built(request, (), frozenset(missing))
+        return BuildResult(None, refused.errors, frozenset(missing))
+    return BuildResult(request, (), frozenset(missing))
 
 
 def values_of(spec: FormSpec, request: Request) -> dict[str, tuple[str, ...]]:
     """Returns the field values of a request of the form's verb."""
-    found: dict[str, tuple[str, ...]] = dict(request.options.items)
+    values: dict[str, tuple[str, ...]] = dict(request.options.items)
     rest = list(request.arguments)
     for field in arguments(spec):
         if rest:
-            found[field.name] = (COMMAND.show(rest) if field.shape is Shape.WORDS else rest.pop(0),)
-    found = dict(spec.extra.from_flags(found))
+            values[field.name] = (COMMAND.show(rest) if field.shape is Shape.WORDS else rest.pop(0),)
+    values = dict(spec.extra.from_flags(values))
     if request.node and any(flag.name == "node" for flag in spec.extra.flags):
-        found["node"] = (request.node,)
-    return found
+        values["node"] = (request.node,)
+    return values
 
 
 @dataclass(frozen=True, slots=True)
-class Pasted:
+class PastedCommand:
     """A pasted docker command."""
 
     words: tuple[str, ...]
@@ -76,7 +76,7 @@ class Pasted:
     errors: tuple[FlagError, ...] = ()
 
 
-def pasted_line(text: str, around: Surroundings | None = None) -> Pasted | None:
+def pasted_line(text: str, environment: CommandEnvironment | None = None) -> PastedCommand | None:
     """Returns a pasted text as a docker command that changes something, right or wrong; ``None`` for any other text.
 
     ``docker`` must be said: a value may begin with any word.
@@ -85,13 +85,13 @@ def pasted_line(text: str, around: Surroundings | None = None) -> Pasted | None:
     whole = docker_words(words)
     if isinstance(whole, FlagError) or whole == words or not is_change(text):
         return None
-    parsed = parse_line(text, around)
+    parsed = parse_line(text, environment)
     if isinstance(parsed, Request):
-        return Pasted(verb_of(parsed).words, parsed)
-    return Pasted(tuple(word.text for word in whole[:2]), None, parsed)
+        return PastedCommand(verb_of(parsed).words, parsed)
+    return PastedCommand(tuple(word.text for word in whole[:2]), None, parsed)
 
 
 def cleaned(values: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
     """Returns the values without empty ones and empty fields."""
-    kept = {name: tuple(text for text in texts if text) for name, texts in values.items()}
-    return {name: texts for name, texts in kept.items() if texts}
+    non_empty = {name: tuple(text for text in texts if text) for name, texts in values.items()}
+    return {name: texts for name, texts in non_empty.items() if texts}

@@ -15,7 +15,7 @@ from tui.frame.states import ScreenState
 from tui.frame.tally import Tally
 from tui.look.symbols import sym
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.bar import BarItem
 from tui.text.span import Line, line
 from tui.widgets.bar import Bar
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from textual.timer import Timer
 
 #: Seconds that an outcome stands.
-OUTCOME = 4.0
+STATUS_SECONDS = 4.0
 
 
 class Chrome:
@@ -34,13 +34,13 @@ class Chrome:
         self._screen = screen
         self.context_bar, self.tab_bar, self.footer_bar = Bar(id="context"), Bar(id="tabs"), Bar(id="footer")
         self._tally = Tally()
-        self._outcome: Line = ()
+        self._status: Line = ()
         self._timer: Timer | None = None
         self._seen_events = 0
 
-    def update(self, moment: Moment) -> None:
+    def update(self, ctx: RenderContext) -> None:
         """All rows anew."""
-        self._header(moment)
+        self._header(ctx)
         self._tabs()
         self.footer()
 
@@ -48,63 +48,63 @@ class Chrome:
         """Row 0 where a frame may concern it; the keys, since what applies may have changed."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
-            self._header(frame.moment)
+            self._header(frame.ctx)
         if changes is None or changes.links or changes.keys:
             self.footer()
 
-    def tick(self, moment: Moment) -> bool:
+    def tick(self, ctx: RenderContext) -> bool:
         """Updates the seconds in row 0."""
-        state = states.state_of(moment.snapshot)
-        self._header(moment)
+        state = states.state_of(ctx.snapshot)
+        self._header(ctx)
         return state in (ScreenState.CONNECTING, ScreenState.STALE, ScreenState.UNREACHABLE, ScreenState.DENIED)
 
     def clear(self) -> None:
         """Another session: nothing of the last one stays."""
         self._tally = Tally()
-        self._outcome = ()
+        self._status = ()
         self._seen_events = 0
 
     # Row 0
 
-    def _header(self, moment: Moment) -> None:
+    def _header(self, ctx: RenderContext) -> None:
         screen = self._screen
-        counts = self._tally.count(moment.snapshot, moment.now)
+        counts = self._tally.count(ctx.snapshot, ctx.now)
         shape = screen.shape
         total = screen.cluster.events.total
-        if shape.events or screen.place.view == "events":
+        if shape.events or screen.location.view == "events":
             self._seen_events = total
-        found = header(
-            moment, screen.session, counts, screen.size.width, events=folded_events(total - self._seen_events)
+        content = header(
+            ctx, screen.session, counts, screen.size.width, events=folded_events(total - self._seen_events)
         )
-        self.context_bar.show(found.left, found.right, base=found.base)
+        self.context_bar.show(content.left, content.right, base=content.base)
 
     # Row 1
 
-    def say(self, text: str, *, done: bool = True) -> None:
+    def show_status(self, text: str, *, done: bool = True) -> None:
         """Words at the right end of the tabs for a few seconds; what was ``done`` has a check before it."""
-        self._outcome = line((f" {sym('check')} " if done else " ", "ok"), (text, "strong bold" if done else ""), " ")
-        self._show_outcome()
+        self._status = line((f" {sym('check')} " if done else " ", "ok"), (text, "strong bold" if done else ""), " ")
+        self._draw_status()
         if self._timer is not None:
             self._timer.stop()
-        self._timer = self.tab_bar.set_timer(OUTCOME, self._silent)
+        self._timer = self.tab_bar.set_timer(STATUS_SECONDS, self._clear_status)
 
-    def _silent(self) -> None:
+    def _clear_status(self) -> None:
         self._timer = None
-        self._outcome = ()
-        self._show_outcome()
+        self._status = ()
+        self._draw_status()
 
-    def _show_outcome(self) -> None:
+    def _draw_status(self) -> None:
         self._tabs()
-        if self._screen.box.has_keys:
+        if self._screen.dialog.has_keys:
             self.footer()
 
     def _tabs(self) -> None:
         screen = self._screen
-        place = screen.past.place
+        place = screen.nav.location
         active = _tab_of(place.view, place.scope[0].kind if place.scope else None)
         if place.view == "form" and not place.scope:
             active = _list_of(place.argument)
-        right = [BarItem(self._outcome)] if self._outcome else []
+        right = [BarItem(self._status)] if self._status else []
         self.tab_bar.show(tab_items(active, screen.size.width), right)
 
     # The last row
@@ -118,19 +118,19 @@ class Chrome:
         if screen.prompt_pane.is_open:
             screen.prompt_pane.show_keys(self.footer_bar)
             return
-        if screen.box.has_keys:
-            screen.box.show_keys(self.footer_bar, self._outcome)
+        if screen.dialog.has_keys:
+            screen.dialog.show_keys(self.footer_bar, self._status)
             return
         page = screen.page
-        own = screen.filtering.footer() if screen.filtering.on else page.footer(screen.size.width)
+        own = screen.filter_input.footer() if screen.filter_input.active else page.footer(screen.size.width)
         if own is not None:
             self.footer_bar.show([BarItem(own)], base="on_surf")
             return
         context = screen.context()
-        kind = context.target.kind if context.target else only_kind(context.place.view, context.snapshot)
+        kind = context.target.kind if context.target else only_kind(context.location.view, context.snapshot)
         width = screen.size.width
         first: Line = ()
-        if states.state_of(screen.moment.snapshot) is ScreenState.STALE:
+        if states.state_of(screen.ctx.snapshot) is ScreenState.STALE:
             # The key that reconnects comes first; the others go on working on what is known.
             first = line(" ", titles.keys((screen.keymap.key("refresh"), "try now")), "  ")
             width -= sum(len(text) for text, _ in first)

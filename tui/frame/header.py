@@ -13,7 +13,7 @@ from tui.frame import states, tabs
 from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Counts, by_class
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import duration, plural
 from tui.text.bar import BarItem
 from tui.text.span import Line, Span, line
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from tui.frame.session import Mark, Session
 
 #: From here on row 0 has words; below, it has signs and figures.
-ROOMY = 140
-_SIGNS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
+WIDE_HEADER = 140
+_SYMBOLS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
 
 
 class Banner(Struct, frozen=True):
@@ -45,48 +45,48 @@ class Header(Struct, frozen=True):
     """Style below it: ``on_prodbar`` in a context marked production."""
 
 
-def header(moment: Moment, session: Session | Banner, counts: Counts, width: int, *, events: str = "") -> Header:
+def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width: int, *, events: str = "") -> Header:
     """Row 0 at a width in cells. ``events`` is what the folded events strip would say, or empty."""
-    roomy = width >= ROOMY
-    gap = "   " if roomy else "  "
+    wide = width >= WIDE_HEADER
+    gap = "   " if wide else "  "
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
-    left += [BarItem(chip) for chip in chips(session, short=not roomy)]
-    if roomy or not session.demo:
+    left += [BarItem(chip) for chip in chips(session, short=not wide)]
+    if wide or not session.demo:
         left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
-    state = state_of(moment.snapshot)
+    state = state_of(ctx.snapshot)
     if state is ScreenState.LIVE:
-        left += _about(moment, session, counts, roomy)
-        left += _unanswered(moment, gap)
+        left += _cluster_summary(ctx, session, counts, wide)
+        left += _partial_failure(ctx, gap)
         if events:
             left.append(BarItem(line(("events ", "muted"), events, gap), "events", 2))
     else:
-        left.append(BarItem(_trouble(moment, session, state)))
+        left.append(BarItem(_connection_problem(ctx, session, state)))
     base = "on_prodbar" if session.mark == "production" else "on_surf"
-    right = [*_logins(moment, roomy), BarItem(line(" ", standing(moment, session, state), " "))]
+    right = [*_pending_items(ctx, wide), BarItem(line(" ", connection_status(ctx, session, state), " "))]
     return Header(tuple(left), tuple(right), base)
 
 
-def _logins(moment: Moment, roomy: bool) -> list[BarItem]:
+def _pending_items(ctx: RenderContext, wide: bool) -> list[BarItem]:
     """``▲ Restart web? waits  A opens``, ``▲ 3 logins wait  A opens`` and ``ssh 5 of 7``."""
     out: list[BarItem] = []
-    if moment.joining:
-        what = f"join of {moment.joining[0]} pending" if roomy and len(moment.joining) == 1 else "join pending"
+    if ctx.joining:
+        what = f"join of {ctx.joining[0]} pending" if wide and len(ctx.joining) == 1 else "join pending"
         out.append(BarItem(line((f" {sym('look')} {what}", "warn bold"), ("  :join", "strong bold"), "  ")))
-    logins, key = logins_waiting(moment), moment.hint("A")
-    count = logins + len(moment.asked)
+    logins, key = logins_waiting(ctx), ctx.hint("A")
+    count = logins + len(ctx.pending_confirmations)
     if count:
-        what = plural(count, "question" if moment.asked else "login")
-        if count == 1 and moment.asked and roomy:
-            what = moment.asked[0]
-        words = f"{what} wait{'s' if count == 1 else ''}" if roomy else what
-        opens: Line = ((f"  {key}", "strong bold"), (" opens" if roomy else "", "muted"))
-        out.append(BarItem(line((f" {sym('look')} {words}", "warn bold"), opens, "  "), f"key:{key}"))
-    links = moment.snapshot.links
-    if links and moment.reaching:
+        what = plural(count, "question" if ctx.pending_confirmations else "login")
+        if count == 1 and ctx.pending_confirmations and wide:
+            what = ctx.pending_confirmations[0]
+        text = f"{what} wait{'s' if count == 1 else ''}" if wide else what
+        hint: Line = ((f"  {key}", "strong bold"), (" opens" if wide else "", "muted"))
+        out.append(BarItem(line((f" {sym('look')} {text}", "warn bold"), hint, "  "), f"key:{key}"))
+    links = ctx.snapshot.links
+    if links and ctx.ssh_enabled:
         live = sum(1 for link in links.values() if link.state is LinkState.LIVE)
-        figures = f"{live} of {len(links)}" if roomy else f"{live}/{len(links)}"
+        ratio = f"{live} of {len(links)}" if wide else f"{live}/{len(links)}"
         tone = "" if live == len(links) else "warn"
-        out.append(BarItem(line((" ssh ", "muted"), (figures, tone), " "), "nodes", drop=1))
+        out.append(BarItem(line((" ssh ", "muted"), (ratio, tone), " "), "nodes", drop=1))
     return out
 
 
@@ -107,9 +107,9 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
     return out
 
 
-def standing(moment: Moment, session: Session | Banner, state: ScreenState) -> Line:
+def connection_status(ctx: RenderContext, session: Session | Banner, state: ScreenState) -> Line:
     """The right end: live, stale since when, connecting for how long."""
-    link = moment.snapshot.link
+    link = ctx.snapshot.link
     match state:
         case ScreenState.LIVE if link.problem:
             return line((f"{sym('look')} live in part", "warn bold"))
@@ -118,19 +118,19 @@ def standing(moment: Moment, session: Session | Banner, state: ScreenState) -> L
         case ScreenState.LIVE:
             return line((sym("ok"), "ok"), " live")
         case ScreenState.STALE:
-            return line((f"{sym('look')} stale {_since(moment, link)}", "warn bold"))
+            return line((f"{sym('look')} stale {_since(ctx, link)}", "warn bold"))
         case ScreenState.CONNECTING:
-            return line((f"{sym('changing')} connecting", "chg"), f" {_since(moment, link)}" if link.since else "")
+            return line((f"{sym('changing')} connecting", "chg"), f" {_since(ctx, link)}" if link.since else "")
         case _:
             return line(("? not connected", "muted"))
 
 
-def _since(moment: Moment, link: Link) -> str:
-    return duration(int(max(0.0, moment.now - link.since)))
+def _since(ctx: RenderContext, link: Link) -> str:
+    return duration(int(max(0.0, ctx.now - link.since)))
 
 
-def _trouble(moment: Moment, session: Session | Banner, state: ScreenState) -> Line:
-    link = moment.snapshot.link
+def _connection_problem(ctx: RenderContext, session: Session | Banner, state: ScreenState) -> Line:
+    link = ctx.snapshot.link
     where = link.endpoint or session.endpoint
     fail = sym("fail")
     match state:
@@ -142,13 +142,13 @@ def _trouble(moment: Moment, session: Session | Banner, state: ScreenState) -> L
             return line((f" {fail} ", "err"), ("no engine", "err bold"), (f" at {where}", "muted"))
         case _:
             pass
-    words = f" for {_since(moment, link)}; {states.part_of_sentence(link.problem) or where}"
+    text = f" for {_since(ctx, link)}; {states.as_clause(link.problem) or where}"
     if link.next_try is not None:
-        left = link.next_try - moment.now
-        words += f"; next try in {duration(int(left))}" if left >= 1 else "; trying now"
+        left = link.next_try - ctx.now
+        text += f"; next try in {duration(int(left))}" if left >= 1 else "; trying now"
         if link.attempt > 1:
-            words += f", the {_ordinal(link.attempt)}"
-    return line((f" {fail} ", "err"), ("engine gone", "err bold"), (words, "muted"))
+            text += f", the {_ordinal(link.attempt)}"
+    return line((f" {fail} ", "err"), ("engine gone", "err bold"), (text, "muted"))
 
 
 def _ordinal(number: int) -> str:
@@ -157,82 +157,82 @@ def _ordinal(number: int) -> str:
     return f"{number}" + {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
 
 
-def _about(moment: Moment, session: Session | Banner, counts: Counts, roomy: bool) -> list[BarItem]:
-    snapshot = moment.snapshot
-    gap = "   " if roomy else "  "
-    out = [BarItem(row, drop=4) for row in [_here(moment, roomy)] if row]
+def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> list[BarItem]:
+    snapshot = ctx.snapshot
+    gap = "   " if wide else "  "
+    out = [BarItem(row, drop=4) for row in [_local_node(ctx, wide)] if row]
     if session.demo:
-        words = "a made-up swarm; nothing here is real" if roomy else "a made-up swarm"
-        out.append(BarItem(line((words, "muted"), gap), drop=1))
+        note = "a made-up swarm; nothing here is real" if wide else "a made-up swarm"
+        out.append(BarItem(line((note, "muted"), gap), drop=1))
     if snapshot.engine is not None and not snapshot.in_swarm:
         out.append(BarItem(line((f"{sym('look')} no swarm", "warn"), gap)))
         if snapshot.containers:
             running = sum(1 for one in snapshot.containers.values() if one.state == "running")
-            text = f"{running} of {len(snapshot.containers)} run" if roomy else f"{running}/{len(snapshot.containers)}"
-            out.append(BarItem(line(("containers " if roomy else "ctr ", "muted"), text, gap), "containers", 3))
+            text = f"{running} of {len(snapshot.containers)} run" if wide else f"{running}/{len(snapshot.containers)}"
+            out.append(BarItem(line(("containers " if wide else "ctr ", "muted"), text, gap), "containers", 3))
         return out
     if snapshot.in_swarm and not snapshot.is_manager:
         state = snapshot.engine.swarm.state if snapshot.engine is not None else ""
-        word = {"locked": "locked", "pending": "joining"}.get(state, "not a manager")
-        out.append(BarItem(line((f"{sym('look')} {word}", "warn bold"), gap)))
+        label = {"locked": "locked", "pending": "joining"}.get(state, "not a manager")
+        out.append(BarItem(line((f"{sym('look')} {label}", "warn bold"), gap)))
         return out
-    row = _quorum(moment, roomy)
+    row = _quorum(ctx, wide)
     if row:
         out.append(BarItem(line(row, gap), "overview"))
     # A count with something wrong in it outlasts the name of this node, one without goes before.
     if snapshot.nodes:
         drop = 5 if counts.nodes else 2
-        out.append(BarItem(line(_count("nodes", len(snapshot.nodes), counts.nodes, roomy), gap), "nodes", drop))
+        out.append(BarItem(line(_count("nodes", len(snapshot.nodes), counts.nodes, wide), gap), "nodes", drop))
     if snapshot.services or Kind.SERVICE in snapshot.listed:
-        noun, drop = "services" if roomy else "svc", 6 if counts.services else 3
-        out.append(BarItem(line(_count(noun, len(snapshot.services), counts.services, roomy), gap), "services", drop))
+        noun, drop = "services" if wide else "svc", 6 if counts.services else 3
+        out.append(BarItem(line(_count(noun, len(snapshot.services), counts.services, wide), gap), "services", drop))
     return out
 
 
-def _unanswered(moment: Moment, gap: str) -> list[BarItem]:
+def _partial_failure(ctx: RenderContext, gap: str) -> list[BarItem]:
     """Names what the engine fails to answer although it is connected: lists of that are as of its last answer."""
-    problem = states.part_of_sentence(moment.snapshot.link.problem)
+    problem = states.as_clause(ctx.snapshot.link.problem)
     return [BarItem(line((f"{sym('look')} ", "warn"), (problem, "warn"), gap))] if problem else []
 
 
-def _here(moment: Moment, roomy: bool) -> Line:
-    engine = moment.snapshot.engine
+def _local_node(ctx: RenderContext, wide: bool) -> Line:
+    engine = ctx.snapshot.engine
     if engine is None:
         return ()
-    node = moment.snapshot.nodes.get(moment.snapshot.node_id)
+    node = ctx.snapshot.nodes.get(ctx.snapshot.node_id)
     name = node.hostname if node and node.hostname else engine.name
     if not name:
         return ()
     star: list[Span] = [(f" {sym('leader')}", "accent")] if node and node.is_leader else []
-    if roomy:
+    if wide:
         return (("on ", "muted"), (name, ""), *star, ("   ", ""))
     return ((name, "muted"), *star, ("  ", ""))
 
 
-def _quorum(moment: Moment, roomy: bool) -> Line:
-    held = quorum(moment.snapshot)
-    problem = moment.snapshot.manager_problem
-    if not held.managers and not problem:
+def _quorum(ctx: RenderContext, wide: bool) -> Line:
+    status = quorum(ctx.snapshot)
+    problem = ctx.snapshot.manager_problem
+    if not status.managers and not problem:
         return ()
-    if not held.held or problem:
-        locked = moment.snapshot.engine is not None and moment.snapshot.engine.swarm.state == "locked"
-        words = "locked" if locked else "no quorum"
-        told = roomy and words == "no quorum" and held.managers
-        up = f" {held.reachable} of {held.managers} managers up" if told else ""
-        return line((f"{sym('fail')} {words}", "err bold"), (up, "muted"))
-    whole = held.reachable == held.managers
-    sign: Span = (sym("ok" if whole else "look") + " ", "ok" if whole else "warn")
-    figures = f"{held.reachable} of {held.managers}" if roomy else f"{held.reachable}/{held.managers}"
-    text: Span = (figures, "" if whole else "warn bold")
-    return line(("quorum ", "muted"), sign, text) if roomy else (sign, text)
+    if not status.held or problem:
+        locked = ctx.snapshot.engine is not None and ctx.snapshot.engine.swarm.state == "locked"
+        label = "locked" if locked else "no quorum"
+        show_count = wide and label == "no quorum" and status.managers
+        up = f" {status.reachable} of {status.managers} managers up" if show_count else ""
+        return line((f"{sym('fail')} {label}", "err bold"), (up, "muted"))
+    all_up = status.reachable == status.managers
+    sign: Span = (sym("ok" if all_up else "look") + " ", "ok" if all_up else "warn")
+    ratio = f"{status.reachable} of {status.managers}" if wide else f"{status.reachable}/{status.managers}"
+    text: Span = (ratio, "" if all_up else "warn bold")
+    return line(("quorum ", "muted"), sign, text) if wide else (sign, text)
 
 
-def _count(noun: str, total: int, wrong: tuple[tuple[str, str, int], ...], roomy: bool) -> Line:
+def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wide: bool) -> Line:
     parts: list[Span] = [(f"{noun} ", "muted"), (f"{total:,}", "")]
-    if roomy:
-        parts += [(f" {sym(_SIGNS[tone])} {count:,} {word}", tone) for word, tone, count in wrong]
+    if wide:
+        parts += [(f" {sym(_SYMBOLS[tone])} {count:,} {word}", tone) for word, tone, count in problems]
     else:
-        parts += [(f" {sym(_SIGNS[tone])}{count:,}", tone) for tone, count in by_class(wrong).items()]
+        parts += [(f" {sym(_SYMBOLS[tone])}{count:,}", tone) for tone, count in by_class(problems).items()]
     return tuple(parts)
 
 
@@ -244,12 +244,12 @@ def folded_events(new: int) -> str:
 def tab_items(active: str, width: int) -> list[BarItem]:
     """Row 1: the tabs, with that of the view ``active`` lit."""
     items: list[BarItem] = [BarItem(((" ", ""),))]
-    for view, key, word, on in tabs.tab_labels(active, width):
-        short = word == "…"
+    for view, key, label, on in tabs.tab_labels(active, width):
+        short = label == "…"
         if on:
-            text: Line = ((f" {key} {word} " if not short else f" {key}{word} ", "onaccent on_accent bold"),)
+            text: Line = ((f" {key} {label} " if not short else f" {key}{label} ", "onaccent on_accent bold"),)
         else:
-            text = ((f" {key}", "faint"), (f"{word} " if short else f" {word} ", "muted"))
+            text = ((f" {key}", "faint"), (f"{label} " if short else f" {label} ", "muted"))
         if width >= 120:
             text = (*text, (" ", "muted"))
         items.append(BarItem(text, f"tab:{view}", drop=2 if view == "more" else 0))

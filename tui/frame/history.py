@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.actions.views import PAGE_IDS
 from tui.frame.tabs import MORE, TABS
-from tui.places import Place
+from tui.locations import Location
 
 _TABS = frozenset(view[0] for view in (*TABS, *MORE))
 
@@ -15,70 +15,70 @@ LIMIT = 100
 class History:
     """Places seen, as a browser keeps them: going somewhere new forgets what was forward."""
 
-    def __init__(self, start: Place) -> None:
+    def __init__(self, start: Location) -> None:
         self._steps = [start]
-        self._at = 0
-        self._of_view: dict[str, Place] = {}
-        self.last: Place | None = None
+        self._index = 0
+        self._by_view: dict[str, Location] = {}
+        self.last: Location | None = None
         """The place before this one, whichever way one came."""
         self.remember(start)
 
     @property
-    def place(self) -> Place:
+    def location(self) -> Location:
         """Place that is shown."""
-        return self._steps[self._at]
+        return self._steps[self._index]
 
-    def amend(self, place: Place) -> None:
+    def amend(self, location: Location) -> None:
         """Replaces where the user is (its cursor, filter or order changed); leaves no step."""
-        self._steps[self._at] = place
-        self.remember(place)
+        self._steps[self._index] = location
+        self.remember(location)
 
-    def go(self, place: Place) -> None:
+    def go(self, location: Location) -> None:
         """A step to a new place."""
-        self.last = self.place
-        del self._steps[self._at + 1 :]
-        self._steps.append(place)
+        self.last = self.location
+        del self._steps[self._index + 1 :]
+        self._steps.append(location)
         del self._steps[:-LIMIT]
-        self._at = len(self._steps) - 1
-        self.remember(place)
+        self._index = len(self._steps) - 1
+        self.remember(location)
 
-    def walk(self, step: int) -> Place | None:
+    def walk(self, step: int) -> Location | None:
         """Moves along the steps, -1 back or +1 forward; ``None`` at the end."""
-        at = self._at + step
-        if not 0 <= at < len(self._steps):
+        index = self._index + step
+        if not 0 <= index < len(self._steps):
             return None
-        self.last = self.place
-        self._at = at
-        self.remember(self.place)
-        return self.place
+        self.last = self.location
+        self._index = index
+        self.remember(self.location)
+        return self.location
 
-    def of_view(self, view: str) -> Place:
+    def last_in_view(self, view: str) -> Location:
         """The place a view was last left at: its order, filter and cursor, but none of what was drilled into."""
-        return self._of_view.get(view, Place(view))
+        return self._by_view.get(view, Location(view))
 
-    def parent(self) -> Place | None:
+    def parent(self) -> Location | None:
         """Returns the place one level up, ``None`` at the top. Out of a page, or a list without a tab: the step before
         it. Out of a list that was drilled into: the last step that lies less deep, else the list that the last object
         of its path stands in."""
-        here = self.place
-        if here.view in PAGE_IDS or here.argument or (not here.scope and here.view not in _TABS):
-            return self._steps[self._at - 1] if self._at else Place("overview")
-        if not here.scope:
+        current = self.location
+        if current.view in PAGE_IDS or current.argument or (not current.scope and current.view not in _TABS):
+            return self._steps[self._index - 1] if self._index else Location("overview")
+        if not current.scope:
             return None
-        for step in reversed(self._steps[: self._at]):
-            if len(step.scope) < len(here.scope) and step.view not in PAGE_IDS:
+        for step in reversed(self._steps[: self._index]):
+            if len(step.scope) < len(current.scope) and step.view not in PAGE_IDS:
                 return step
-        *outer, last = here.scope
-        return Place(f"{last.kind.value}s", tuple(outer), cursor=last)
+        *outer, last = current.scope
+        return Location(f"{last.kind.value}s", tuple(outer), cursor=last)
 
-    def go_up(self, place: Place) -> None:
+    def go_up(self, location: Location) -> None:
         """To ``place`` as a step back where it is the one before, else as a new step."""
-        if self._at and self._steps[self._at - 1] == place:
+        if self._index and self._steps[self._index - 1] == location:
             self.walk(-1)
         else:
-            self.go(place)
+            self.go(location)
 
-    def remember(self, place: Place) -> None:
+    def remember(self, location: Location) -> None:
         """Notes how a view is shown when it is next opened."""
-        if not place.scope and not place.argument:
-            self._of_view[place.view] = place
+        if not location.scope and not location.argument:
+            self._by_view[location.view] = location

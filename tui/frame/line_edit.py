@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 
-def is_typed(text: str) -> bool:
+def is_printable(text: str) -> bool:
     """Tells whether all characters are those of a text: what can be seen, and every kind of space (``alt+space`` types
     one that does not break)."""
     return text.isprintable() or all(one.isprintable() or unicodedata.category(one) == "Zs" for one in text)
@@ -68,8 +68,8 @@ class LineEdit(Struct, frozen=True):
         return len(self.text) if end < 0 else end
 
     def _put(self, text: str) -> LineEdit:
-        kept = "".join(char for char in text if char in "\n\t" or is_typed(char))
-        return LineEdit(self.text[: self.cursor] + kept + self.text[self.cursor :], self.cursor + len(kept))
+        allowed = "".join(char for char in text if char in "\n\t" or is_printable(char))
+        return LineEdit(self.text[: self.cursor] + allowed + self.text[self.cursor :], self.cursor + len(allowed))
 
     def key(self, key: str, character: str | None) -> LineEdit | None:
         """Applies a key; ``None`` where it is no editing key."""
@@ -98,7 +98,7 @@ class LineEdit(Struct, frozen=True):
             case "ctrl+w" | "alt+backspace" | "ctrl+backspace":
                 start = self._word_before()
                 return LineEdit(text[:start] + text[at:], start)
-        if character and is_typed(character):
+        if character and is_printable(character):
             return self.insert(character)
         return None
 

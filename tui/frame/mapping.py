@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from backends import folders, quoting
 from backends.ssh import names
-from backends.ssh.target import NodeMapping, Target
+from backends.ssh.target import NodeMapping, SshTarget
 
 #: Fields in the order of the form. ``sudo`` and ``name`` are chosen, the others typed.
 FIELDS = ("host", "port", "user", "key", "jump", "socket", "sudo", "name")
@@ -67,13 +67,13 @@ def problem(draft: MappingDraft, field: str) -> str:
             return "A port is a number from 1 to 65535."
         case "user" if not names.is_user(value):
             return "This is no login name, such as deploy."
-        case "key" if not value.isprintable() or not os.path.isfile(folders.whole(value)):
+        case "key" if not value.isprintable() or not os.path.isfile(folders.expand(value)):
             return f"There is no file {value}."
         case "socket" if not value.startswith("/") or not value.isprintable():
             return "A socket is an absolute path, such as /var/run/docker.sock."
         case "jump":
             try:
-                names.hops(value)
+                names.parse_hops(value)
             except ValueError:
                 return "Write [user@]host[:port], several with commas, or none for directly."
     return ""
@@ -86,9 +86,9 @@ def first_problem(draft: MappingDraft) -> str:
 
 def mapping(draft: MappingDraft) -> NodeMapping:
     """Makes the mapping of a draft; raises ``ValueError`` where something is wrong with it."""
-    wrong = first_problem(draft)
-    if wrong:
-        raise ValueError(problem(draft, wrong))
+    invalid_field = first_problem(draft)
+    if invalid_field:
+        raise ValueError(problem(draft, invalid_field))
     return NodeMapping(
         host=draft.host,
         port=int(draft.port or 0),
@@ -111,7 +111,7 @@ def entry(draft: MappingDraft) -> dict[str, str | int | bool]:
     return values
 
 
-def entry_lines(draft: MappingDraft, *, same: bool = False) -> list[str]:
+def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
     """The entry as it stands in the file; ``same`` where nothing of it is changed."""
     rows = [f'[nodes."{draft.name}"]']
     for key, value in entry(draft).items():
@@ -121,23 +121,23 @@ def entry_lines(draft: MappingDraft, *, same: bool = False) -> list[str]:
         rows.append(f"{key} = {shown}")
     if len(rows) > 1:
         return rows
-    return ["no entry" if same else f'nothing: [nodes."{draft.name}"] is removed']
+    return ["no entry" if unchanged else f'nothing: [nodes."{draft.name}"] is removed']
 
 
-def ssh_line(draft: MappingDraft, target: Target | None, hostname: str) -> str:
+def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> str:
     """The line that reaches the engine by hand in the same way."""
-    words = ["ssh"]
+    args = ["ssh"]
     if draft.key:
-        words += ["-i", draft.key]
+        args += ["-i", draft.key]
     if draft.port and draft.port != "22":
-        words += ["-p", draft.port]
+        args += ["-p", draft.port]
     if draft.jump and draft.jump != "none":
-        words += ["-J", draft.jump]
+        args += ["-J", draft.jump]
     host = draft.host or (target.host if target is not None else hostname)
-    words.append(f"{draft.user}@{host}" if draft.user else host)
+    args.append(f"{draft.user}@{host}" if draft.user else host)
     if draft.sudo == "yes":
-        words += ["sudo", "-n"]
-    return f"{quoting.join(words)} docker system dial-stdio"
+        args += ["sudo", "-n"]
+    return f"{quoting.join(args)} docker system dial-stdio"
 
 
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:

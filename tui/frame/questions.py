@@ -10,12 +10,12 @@ if TYPE_CHECKING:
     from backends.ssh.questions import Question
 
 
-class QuestionDesk:
+class QuestionQueue:
     """Implements ``backends.ssh.questions.Questions`` for a person: each ``ask`` waits until the screen answers."""
 
     def __init__(self) -> None:
         self._open: dict[Question, asyncio.Future[str | None]] = {}
-        self.told: Callable[[], None] = lambda: None
+        self.on_change: Callable[[], None] = lambda: None
         """Called whenever ``waiting`` has changed; the screen sets it."""
 
     @property
@@ -23,16 +23,16 @@ class QuestionDesk:
         """Open questions in the order they came."""
         return tuple(self._open)
 
-    async def ask(self, question: Question) -> str | None:
+    async def fetch(self, question: Question) -> str | None:
         """Waits for an answer; when cancelled nobody wants it any more."""
         answer: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         self._open[question] = answer
-        self.told()
+        self.on_change()
         try:
             return await answer
         finally:
             self._open.pop(question, None)
-            self.told()
+            self.on_change()
 
     def answer(self, question: Question, text: str | None) -> None:
         """Gives an answer, ``None`` for "no"; one that nobody wants any more is dropped."""

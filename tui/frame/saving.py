@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from backends import folders
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.clean import clean
 from tui.text.span import plain
 from tui.widgets.table import ResourceTable
@@ -21,7 +21,7 @@ def save_text(text: str, name: str, arguments: Sequence[str], now: float) -> tup
     where that may not be written). An existing file is never replaced. Only the owner may read it, since logs and
     specs hold secrets. Answers the sentence to say, and whether it is bad news."""
     if arguments:
-        path = Path(folders.whole(" ".join(arguments)))
+        path = Path(folders.expand(" ".join(arguments)))
     else:
         path = new_path(name, now)
     try:
@@ -43,12 +43,12 @@ def new_path(name: str, now: float) -> Path:
     return folder / f"{stem or 'saved'}-{stamp}{dot}{suffix}"
 
 
-def save_list(table: ResourceTable, moment: Moment, arguments: Sequence[str]) -> tuple[str, bool]:
+def save_list(table: ResourceTable, ctx: RenderContext, arguments: Sequence[str]) -> tuple[str, bool]:
     """Writes the rows that are shown, whole columns, as tab separated text."""
     spec: Any = table.spec
     rows = [[column.title or column.id for column in spec.columns]]
     for row in table.rows_shown:
-        cells = [column.cell(row, moment) for column in spec.columns]
+        cells = [column.cell(row, ctx) for column in spec.columns]
         rows.append([clean(cell if isinstance(cell, str) else plain(cell)) for cell in cells])
     text = "".join("\t".join(cells) + "\n" for cells in rows)
-    return save_text(text, f"{spec.id}.tsv", arguments, moment.now)
+    return save_text(text, f"{spec.id}.tsv", arguments, ctx.now)

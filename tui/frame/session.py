@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Literal, Protocol
 from msgspec import Struct
 
 from backends.api import Cluster
-from tui.frame.questions import QuestionDesk
-from tui.look.tokens import Choice
+from tui.frame.questions import QuestionQueue
+from tui.look.tokens import ColorMode
 
 if TYPE_CHECKING:
-    from backends.joining.ways import Ways
+    from backends.joining.connector import HostConnector
 
     # Read when the first line is typed.
     from tui.actions.line.history import CommandHistory
@@ -47,13 +47,13 @@ class Session:
     """File of the journal; ``None`` keeps it in memory."""
     clock: Callable[[], float] = time.time
     """Seconds since the epoch; tests and pictures stop it."""
-    desk: QuestionDesk | None = None
+    question_queue: QuestionQueue | None = None
     """Desk of questions about logins; ``None`` where nothing is logged in to."""
     mappings: NodeMappings | None = None
     """Mappings of nodes in the configuration, and its file."""
-    ways: Callable[[], Ways] | None = None
+    host_connector: Callable[[], HostConnector] | None = None
     """The way to machines that may join the swarm; ``None`` where there is none."""
-    shown: Callable[[], object] | None = None
+    on_shown: Callable[[], object] | None = None
     """Called once the first list stands on the screen: what is heavy may be read now."""
 
 
@@ -67,7 +67,7 @@ class ContextRow(Struct, frozen=True):
     problem: str = ""
 
 
-class Composer(Protocol):
+class SessionFactory(Protocol):
     """Makes sessions: the composition root's part that the running app may ask."""
 
     @property
@@ -98,7 +98,7 @@ class Composer(Protocol):
         """A session on the built-in demo cluster."""
         ...
 
-    def theme(self, name: str) -> Choice:
+    def theme(self, name: str) -> ColorMode:
         """Returns the look of a theme by its name; an unknown one raises ``ValueError``."""
         ...
 

@@ -12,7 +12,7 @@ from backends.model import Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
 from tui.frame import tabs, titles
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import clock, duration, plural
 from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
@@ -31,7 +31,7 @@ class ScreenState(Enum):
     UNREACHABLE = "unreachable"
 
 
-_OF_LINK = {
+_STATE_BY_LINK = {
     LinkState.CONNECTING: ScreenState.CONNECTING,
     LinkState.LIVE: ScreenState.LIVE,
     LinkState.STALE: ScreenState.STALE,
@@ -46,7 +46,7 @@ def state_of(snapshot: Snapshot) -> ScreenState:
     link = snapshot.link
     if link.state is LinkState.CONNECTING and link.problem and not link.fresh:
         return ScreenState.UNREACHABLE
-    return _OF_LINK[link.state]
+    return _STATE_BY_LINK[link.state]
 
 
 class WholeScreen(Struct, frozen=True):
@@ -58,19 +58,19 @@ class WholeScreen(Struct, frozen=True):
     """Lines that ``c`` copies, by the number that stands before them."""
 
 
-def whole_screen(moment: Moment, session: Session, width: int) -> WholeScreen | None:
+def whole_screen(ctx: RenderContext, session: Session, width: int) -> WholeScreen | None:
     """Makes the page that replaces all others while no engine has answered; ``None`` where there is something to
     show."""
-    state = state_of(moment.snapshot)
+    state = state_of(ctx.snapshot)
     if state is ScreenState.DENIED:
-        return _closed("No access to the engine", moment, session, width)
+        return _error_page("No access to the engine", ctx, session, width)
     if state is ScreenState.UNREACHABLE:
-        return _closed("No engine", moment, session, width)
+        return _error_page("No engine", ctx, session, width)
     return None
 
 
-def _closed(title: str, moment: Moment, session: Session, width: int) -> WholeScreen:
-    link = moment.snapshot.link
+def _error_page(title: str, ctx: RenderContext, session: Session, width: int) -> WholeScreen:
+    link = ctx.snapshot.link
     room = max(20, min(100, width - 8))
     lines: list[Line] = [BLANK]
     lines += [line("  ", (text, "strong bold")) for text in wrap(link.problem or "No engine answers.", room)]
@@ -80,7 +80,7 @@ def _closed(title: str, moment: Moment, session: Session, width: int) -> WholeSc
         # Else it is no address but the name of a context that nobody knows.
         lines += [line("  ", (text, "muted")) for text in wrap(f"Asked at {endpoint}.", room)]
     lines.append(BLANK)
-    commands = [(text, command) for text, command in _ways(link.hint)]
+    commands = [(text, command) for text, command in _suggestions(link.hint)]
     label = max((len(text) for text, _ in commands), default=0) + 2
     for number, (text, command) in enumerate(commands, 1):
         head = line("  ", (str(number), "strong bold"), "  ", (text + ":").ljust(label))
@@ -90,44 +90,44 @@ def _closed(title: str, moment: Moment, session: Session, width: int) -> WholeSc
             lines += [line("  ", (str(number), "strong bold"), "  ", text + ":"), line("     ", (command, "accent"))]
     lines.append(BLANK)
     if link.next_try is not None:
-        left = max(0.0, link.next_try - moment.now)
+        left = max(0.0, link.next_try - ctx.now)
         when = f"next try in {duration(int(left))}" if left >= 1 else "trying now"
         lines.append(line("  ", (f"Asked {_times(link.attempt)}; {when}.", "muted")))
     elif link.state is LinkState.UNREACHABLE and link.attempt:
-        again = f"{moment.hint('ctrl+r')} tries again"
+        again = f"{ctx.hint('ctrl+r')} tries again"
         lines.append(line("  ", (f"Not tried again automatically; {again}.", "muted")))
     if link.state is LinkState.DENIED and "docker" in link.problem + link.hint:
         lines.append(line("  ", ("Being in group docker means being root on this machine.", "muted")))
     return WholeScreen(title, tuple(lines), tuple(command for _, command in commands))
 
 
-def _ways(hint: str) -> list[tuple[str, str]]:
+def _suggestions(hint: str) -> list[tuple[str, str]]:
     """Ways out as (what, the line to type). The engine library's hint may hold a command of its own."""
-    ways: list[tuple[str, str]] = []
+    suggestions: list[tuple[str, str]] = []
     for start in ("sudo usermod", "sudo systemctl", "systemctl start", "newgrp"):
         at = hint.find(start)
         if at >= 0:
             command = hint[at:].split(",")[0].rstrip(". ")
-            what = "Join the group, then log in again" if "usermod" in command else "Start the engine"
-            ways.append((what if start != "newgrp" else "Use the group in this session", command))
+            label = "Join the group, then log in again" if "usermod" in command else "Start the engine"
+            suggestions.append((label if start != "newgrp" else "Use the group in this session", command))
             break
-    ways.append(("Connect to another machine over SSH", "dnet-tui -H ssh://USER@MANAGER"))
-    ways.append(("Try the demo without an engine", "dnet-tui --demo"))
-    return ways
+    suggestions.append(("Connect to another machine over SSH", "dnet-tui -H ssh://USER@MANAGER"))
+    suggestions.append(("Try the demo without an engine", "dnet-tui --demo"))
+    return suggestions
 
 
 def _times(count: int) -> str:
     return {0: "once", 1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
-def notice(moment: Moment, view: str, width: int) -> tuple[Line, ...]:
+def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
     """Says why a view has no rows although the engine answers; empty where they can be shown."""
     if view == "overview":
         return ()
-    if leaderless(moment.snapshot, view):
-        known = any(kind in moment.snapshot.listed for kind in _KINDS_OF.get(view, ()))
-        return () if known else no_quorum(moment, width)
-    return not_a_manager(moment, view, width)
+    if leaderless(ctx.snapshot, view):
+        listed = any(kind in ctx.snapshot.listed for kind in _KINDS_OF.get(view, ()))
+        return () if listed else no_quorum(ctx, width)
+    return not_a_manager(ctx, view, width)
 
 
 def leaderless(snapshot: Snapshot, view: str) -> bool:
@@ -158,15 +158,15 @@ def read_at(snapshot: Snapshot, view: str) -> float:
     return snapshot.link.fresh or snapshot.link.since
 
 
-def connecting(moment: Moment, session: Session) -> Line:
+def connecting(ctx: RenderContext, session: Session) -> Line:
     """The line below the grey bars."""
-    where = moment.snapshot.link.endpoint or session.endpoint or "the engine"
+    where = ctx.snapshot.link.endpoint or session.endpoint or "the engine"
     return line(("Asking ", "muted"), (where, ""), ("; rows come when it has answered.", "muted"))
 
 
-def not_a_manager(moment: Moment, view: str, width: int) -> tuple[Line, ...]:
+def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
     """Why a view of the swarm's own objects is empty here, and what goes on working; empty where it is not so."""
-    snapshot = moment.snapshot
+    snapshot = ctx.snapshot
     engine = snapshot.engine
     if engine is None or view not in tabs.NEEDS_MANAGER or snapshot.is_manager:
         return ()
@@ -177,7 +177,7 @@ def not_a_manager(moment: Moment, view: str, width: int) -> tuple[Line, ...]:
     what = tabs.title(view)
     if not snapshot.in_swarm:
         head = f"{engine.name or 'This engine'} is not part of a swarm: it has no {what.lower()}."
-        key = moment.hint("^n")
+        key = ctx.hint("^n")
         rest = [
             "Its containers, networks, volumes and images are listed.",
             f"{key} starts a swarm on it (docker swarm init). To join one: on a manager, open Nodes and press n.",
@@ -190,13 +190,13 @@ def not_a_manager(moment: Moment, view: str, width: int) -> tuple[Line, ...]:
         rest.append("On a manager it shows all: " + command_line("dnet-tui -H", f"ssh://USER@{first or 'MANAGER'}"))
     if engine.swarm.state == "locked":
         head = "The swarm state of this manager is locked."
-        rest = [f"{moment.hint('^n')} unlocks it with its key; until then it is no manager, and runs no tasks."]
+        rest = [f"{ctx.hint('^n')} unlocks it with its key; until then it is no manager, and runs no tasks."]
     lines: list[Line] = [BLANK, *_with_sign(sign, head, room)]
     lines += [line("    ", (text, "")) for part in rest for text in wrap(part, room)]
-    ways: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "other context"))
+    hints: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "other context"))
     if not snapshot.in_swarm or engine.swarm.state == "locked":
-        ways = ((moment.hint("^n"), "start a swarm" if not snapshot.in_swarm else "unlock"), *ways)
-    lines += [BLANK, line("    ", titles.keys(*ways))]
+        hints = ((ctx.hint("^n"), "start a swarm" if not snapshot.in_swarm else "unlock"), *hints)
+    lines += [BLANK, line("    ", titles.keys(*hints))]
     return tuple(lines)
 
 
@@ -207,21 +207,21 @@ def _with_sign(sign: str, text: str, room: int) -> list[Line]:
     ]
 
 
-def no_quorum(moment: Moment, width: int) -> tuple[Line, ...]:
+def no_quorum(ctx: RenderContext, width: int) -> tuple[Line, ...]:
     """The verdict block of a swarm without a leader: what it is, what is needed, what is still true; else empty."""
-    snapshot = moment.snapshot
+    snapshot = ctx.snapshot
     if not snapshot.manager_problem or not snapshot.is_manager:
         return ()
     room = max(20, width - 22)
     managers = sorted((node for node in snapshot.nodes.values() if node.manager is not None), key=lambda n: n.name)
     lost = [node.name for node in managers if not _up(node, snapshot)]
-    said = (("The swarm runs on, but nothing in it can be changed.", "strong bold"),)
-    block = [_block(f"{sym('fail')} no quorum", "err bold", said)]
+    headline = (("The swarm runs on, but nothing in it can be changed.", "strong bold"),)
+    block = [_block(f"{sym('fail')} no quorum", "err bold", headline)]
     names: list[Span] = []
     for node in managers:
         up = _up(node, snapshot)
-        here = ", here" if node.id == snapshot.node_id else ""
-        names += [(sym("ok" if up else "fail") + " ", "ok" if up else "err"), (node.name + here, ""), ("   ", "")]
+        suffix = ", here" if node.id == snapshot.node_id else ""
+        names += [(sym("ok" if up else "fail") + " ", "ok" if up else "err"), (node.name + suffix, ""), ("   ", "")]
     if names:
         block += _blocks("managers", wrap_line(tuple(names), room))
     needed = len(managers) // 2 + 1 - (len(managers) - len(lost))
@@ -233,7 +233,7 @@ def no_quorum(moment: Moment, width: int) -> tuple[Line, ...]:
         for row in block
     ]
     since = snapshot.listed.get(Kind.SERVICE) or snapshot.listed.get(Kind.NODE)
-    as_of = f"as of {clock(since, moment.now)}, no leader since" if since else "none was read yet"
+    as_of = f"as of {clock(since, ctx.now)}, no leader since" if since else "none was read yet"
     lines.append(BLANK)
     for label, style, text in (
         ("still true", "strong bold", "containers run; shells, logs and events of this node work"),
@@ -273,7 +273,7 @@ def demo_reason(session: Session) -> str:
     return f"{session.reason} This is the demo: a made-up swarm, nothing here is real. :ctx goes to a real one."
 
 
-def part_of_sentence(text: str) -> str:
+def as_clause(text: str) -> str:
     """A sentence as a part of another one: without its full stop, its first word small unless it is a name."""
     part = text.strip().rstrip(".")
     return part[0].lower() + part[1:] if part[1:2].islower() else part
@@ -281,5 +281,5 @@ def part_of_sentence(text: str) -> str:
 
 def no_engine(endpoint: str, problem: str) -> str:
     """Why the demo is shown, as a sentence."""
-    why = part_of_sentence(problem)
+    why = as_clause(problem)
     return f"No engine answered at {endpoint}: {why}." if why else f"No engine answered at {endpoint}."

@@ -67,7 +67,7 @@ def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...
     the active one's, as long as that fits.
     """
     in_more = active in {name for name, _ in MORE}
-    more_word = title(active) if in_more else "more"
+    more_label = title(active) if in_more else "more"
     if width < 80:
         for view, key, long, _ in TABS:
             if view == active:
@@ -75,10 +75,10 @@ def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...
         return ((active, "0" if in_more else "", title(active), True),)
     if width >= 120:
         labels = [(view, key, long, view == active) for view, key, long, _ in TABS]
-        return (*labels, ("more", "0", more_word, in_more))
+        return (*labels, ("more", "0", more_label, in_more))
     labels = [(view, key, long if view == active else short, view == active) for view, key, long, short in TABS]
     used = 2 + sum(len(key) + 1 + len(word) + 2 for _, key, word, _ in labels)
-    if in_more and used + len(more_word) + 2 <= width:
-        return (*labels, ("more", "0", more_word, True))
+    if in_more and used + len(more_label) + 2 <= width:
+        return (*labels, ("more", "0", more_label, True))
     # The design's "0…": the key is what counts where the word does not fit.
     return (*labels, ("more", "0", "…", in_more))

@@ -7,12 +7,12 @@ from collections.abc import Iterable, Mapping
 from msgspec import Struct
 
 from backends.model import Snapshot
+from backends.state.evaluation import services_health
 from backends.state.health import node_health
-from backends.state.judged import services_health
 from backends.state.severity import rank, severity
 
 #: Colour classes that row 0 speaks of; the rest is quiet.
-_LOUD = frozenset({"err", "warn", "chg"})
+_NOTABLE = frozenset({"err", "warn", "chg"})
 
 
 class Counts(Struct, frozen=True):
@@ -25,27 +25,27 @@ class Counts(Struct, frozen=True):
 class Tally(Struct):
     """Counts of a snapshot; made anew only where health differs from the snapshot before."""
 
-    _of: tuple[object, object] = (None, None)
+    _inputs: tuple[object, object] = (None, None)
     _last: Counts = Counts()
 
     def count(self, snapshot: Snapshot, now: float) -> Counts:
         """The counts at ``now`` (seconds since the epoch)."""
         services = services_health(snapshot, now)
-        if self._of[0] is not services or self._of[1] is not snapshot.nodes:
-            self._of = (services, snapshot.nodes)
+        if self._inputs[0] is not services or self._inputs[1] is not snapshot.nodes:
+            self._inputs = (services, snapshot.nodes)
             self._last = Counts(
-                _loud(node_health(node).word for node in snapshot.nodes.values()),
-                _loud(health.word for health in services.values()),
+                _count_notable(node_health(node).word for node in snapshot.nodes.values()),
+                _count_notable(health.word for health in services.values()),
             )
         return self._last
 
 
-def _loud(words: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
+def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
     counts: dict[str, int] = {}
-    for word in words:
-        counts[word] = counts.get(word, 0) + 1
-    loud = [(word, str(severity(word)), count) for word, count in counts.items() if severity(word) in _LOUD]
-    return tuple(sorted(loud, key=lambda item: (rank(item[0]), item[0])))
+    for state in states:
+        counts[state] = counts.get(state, 0) + 1
+    notable = [(word, str(severity(word)), count) for word, count in counts.items() if severity(word) in _NOTABLE]
+    return tuple(sorted(notable, key=lambda item: (rank(item[0]), item[0])))
 
 
 def by_class(counts: tuple[tuple[str, str, int], ...]) -> Mapping[str, int]:

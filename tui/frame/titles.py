@@ -9,29 +9,29 @@ from tui.actions.objects import name_of
 from tui.details.container import container_name
 from tui.frame import tabs
 from tui.frame.line_edit import LineEdit
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
-from tui.tables.spec import Moment, TableSpec
+from tui.tables.spec import RenderContext, TableSpec
 from tui.text.ago import clock, plural
 from tui.text.span import Line, Span, line
 
 _LIST_OF = {kind: f"{kind.value}s" for kind in Kind}
 
 
-def path(snapshot: Snapshot, place: Place, title: str) -> Line:
+def path(snapshot: Snapshot, location: Location, title: str) -> Line:
     """``Services › shop_worker › tasks``: the last step is where one is."""
     step: Span = (f" {sym('step')} ", "line")
-    if not place.scope:
+    if not location.scope:
         # A list narrowed by a word, as the networks of a driver.
-        return ((title, ""), step, (place.argument, "")) if place.argument else ((title, ""),)
-    first: Key = place.scope[0]
+        return ((title, ""), step, (location.argument, "")) if location.argument else ((title, ""),)
+    first: Key = location.scope[0]
     parts: list[Span] = [(tabs.title(_LIST_OF[first.kind]), "muted")]
-    for key in place.scope:
+    for key in location.scope:
         container = snapshot.containers.get(key.id)
         parts += [step, (container_name(container, snapshot) if container else name_of(snapshot, key), "muted")]
-    if place.also:
-        parts.append((f" and {len(place.also)} more", "muted"))
-    return (*parts, step, (place.argument or title.lower(), ""))
+    if location.also:
+        parts.append((f" and {len(location.also)} more", "muted"))
+    return (*parts, step, (location.argument or title.lower(), ""))
 
 
 def filter_part(text: str, edit: LineEdit | None) -> Line:
@@ -44,8 +44,8 @@ def filter_part(text: str, edit: LineEdit | None) -> Line:
 
 def counts(
     spec: TableSpec[Any],
-    place: Place,
-    moment: Moment,
+    location: Location,
+    ctx: RenderContext,
     *,
     shown: int,
     total: int,
@@ -54,12 +54,12 @@ def counts(
 ) -> Line:
     """``13 of 14   by name``; with what was not asked and what is marked."""
     parts: list[Line] = []
-    if place.faults:
+    if location.faults:
         parts.append((("faults only", "accent"),))
     if marked:
         parts.append(((f"{sym('marked')} {marked:,} marked", "accent"),))
     number = f"{shown:,} of {total:,}" if shown != total else f"{total:,}"
-    note = spec.note(moment, place) if spec.note is not None else ""
+    note = spec.note(ctx, location) if spec.note is not None else ""
     if note[:1].isdigit():
         # The text has counts of its own: "7 of the swarm, 4 local".
         parts += [((note, ""),)] if shown == total else [((number, ""),), ((note, "muted"),)]
@@ -107,19 +107,19 @@ def as_of(when: float, now: float) -> Line:
     return line((f"{sym('look')} as of {clock(when, now)}", "warn bold"))
 
 
-def stream_ended(moment: Moment) -> Line:
+def stream_ended(ctx: RenderContext) -> Line:
     """Returns the words of the events' rule while the engine is gone."""
-    when = clock(moment.snapshot.link.since, moment.now)
+    when = clock(ctx.snapshot.link.since, ctx.now)
     return line((f"{sym('look')} stream ended {when}; replayed on return", "warn"))
 
 
 def keys(*pairs: tuple[str, str]) -> Line:
     """``d describe  y yaml``: keys bold, words muted."""
     out: list[Span] = []
-    for key, word in pairs:
+    for key, label in pairs:
         if not key:
             continue
         if out:
             out.append(("  ", "muted"))
-        out += [(key, "strong bold"), (f" {word}", "muted")]
+        out += [(key, "strong bold"), (f" {label}", "muted")]
     return tuple(out)

@@ -19,7 +19,7 @@ def main(options: StartOptions) -> int:
     from tui.headless import arguments
 
     try:
-        given = arguments.parse(options)
+        args = arguments.parse(options)
         if options.help:
             return cli.show(arguments.help_text(options.command))
         if options.version:
@@ -28,13 +28,13 @@ def main(options: StartOptions) -> int:
         if options.command == "completion":
             from tui.headless import completion
 
-            return completion.run(given)
+            return completion.run(args)
         if options.command == "man":
             from tui.headless import man
 
             return cli.show(man.page())
     except cli.UsageError as problem:
-        return cli.failed(options.command, options.words, f"dnet-tui: {problem}", 2)
+        return cli.report_failure(options.command, options.args, f"dnet-tui: {problem}", 2)
     from tui.headless.program import run
 
-    return run(options, given)
+    return run(options, args)

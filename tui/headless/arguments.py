@@ -149,7 +149,7 @@ _USAGE = {
     "recover": "[options] [finish|undo|discard [ID]]",
 }
 _CODES = "Exit code: 0, 1 no answer, 2 usage, 3 some nodes could not be asked (see stderr).\n"
-_MORE = {
+_NOTES = {
     "recover": (
         "Without a word it lists the changes of several steps that were interrupted in this cluster, each with the\n"
         "plans that finish and undo it. discard forgets one and changes nothing. ID is needed if there are several.\n"
@@ -235,7 +235,7 @@ DOCKER_LINES = ("plan", "do")
 #: Commands whose words may stand between options.
 _MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion", "recover")
 
-_SPAN = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")
+_DURATION = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")
 
 
 @dataclass(slots=True)
@@ -271,7 +271,7 @@ class Arguments:
     privileged: bool = False
     nodes: bool = False
     """True to run on the machines themselves, without ``target``."""
-    words: tuple[str, ...] = ()
+    positionals: tuple[str, ...] = ()
     """The command to run, for ``exec``; empty asks for a shell. The docker command, for ``plan`` and ``do``. All that
     is no option, for ``cp`` and ``forward``."""
     yes: bool = False
@@ -291,153 +291,153 @@ def parse(options: StartOptions) -> Arguments:
     for name in ("view", "theme", "demo_if_none"):
         if getattr(options, name):
             raise UsageError(f"--{name.replace('_', '-')} is for the screen, not for {options.command}")
-    given = Arguments(options.command)
-    rest = list(options.words)
+    args = Arguments(options.command)
+    rest = list(options.args)
     while rest:
-        word = rest.pop(0)
-        if word == "--":
-            _behind(given, rest)
+        arg = rest.pop(0)
+        if arg == "--":
+            _after_double_dash(args, rest)
             break
-        if word.startswith("-") and word != "-":
-            _option(options, given, word, rest)
-        elif given.command in DOCKER_LINES:
-            given.words = (word, *rest)
+        if arg.startswith("-") and arg != "-":
+            _option(options, args, arg, rest)
+        elif args.command in DOCKER_LINES:
+            args.positionals = (arg, *rest)
             break
-        elif given.command in _MIXED:
-            given.words = (*given.words, word)
-        elif given.command != "exec":
-            filters = f"; use --filter {word}" if _FILTER in OPTIONS[given.command] else ""
-            raise UsageError(f"{given.command} takes no argument {word}{filters}")
-        elif given.nodes:
-            given.words = (word, *rest)
+        elif args.command in _MIXED:
+            args.positionals = (*args.positionals, arg)
+        elif args.command != "exec":
+            filters = f"; use --filter {arg}" if _FILTER in OPTIONS[args.command] else ""
+            raise UsageError(f"{args.command} takes no argument {arg}{filters}")
+        elif args.nodes:
+            args.positionals = (arg, *rest)
             break
-        elif not given.target:
-            given.target = word
+        elif not args.target:
+            args.target = arg
         else:
-            given.words = (word, *rest)
+            args.positionals = (arg, *rest)
             break
     cli.check(options)
     if not options.help and not options.version:
-        _check(given)
-    return given
+        _check(args)
+    return args
 
 
-def _behind(given: Arguments, rest: list[str]) -> None:
-    if given.command in (*DOCKER_LINES, *_MIXED):
-        given.words = (*given.words, *rest)
-    elif given.command != "exec":
+def _after_double_dash(args: Arguments, rest: list[str]) -> None:
+    if args.command in (*DOCKER_LINES, *_MIXED):
+        args.positionals = (*args.positionals, *rest)
+    elif args.command != "exec":
         if rest:
-            raise UsageError(f"{given.command} takes no argument {rest[0]}")
-    elif not given.target:
+            raise UsageError(f"{args.command} takes no argument {rest[0]}")
+    elif not args.target:
         # `exec -i -- NAME COMMAND`, as in docker.
-        given.target, given.words = (rest[0] if rest else ""), tuple(rest[1:])
+        args.target, args.positionals = (rest[0] if rest else ""), tuple(rest[1:])
     else:
-        given.words = tuple(rest)
+        args.positionals = tuple(rest)
 
 
-def _option(options: StartOptions, given: Arguments, word: str, rest: list[str]) -> None:
-    rows = OPTIONS[given.command]
-    if not word.startswith("--"):
-        if _letters(given, rows, word, rest):
+def _option(options: StartOptions, args: Arguments, arg: str, rest: list[str]) -> None:
+    rows = OPTIONS[args.command]
+    if not arg.startswith("--"):
+        if _short_options(args, rows, arg, rest):
             return
     else:
-        name, equals, value = word.partition("=")
+        name, equals, value = arg.partition("=")
         row = next((row for row in rows if row[0] == name), None)
         if row is not None:
             if not row[2] and equals:
                 raise UsageError(f"{name} takes no value")
-            _set(given, row, value if equals else None, rest)
+            _set(args, row, value if equals else None, rest)
             return
-    cli.take(options, word, rest, cli.SHARED)
+    cli.parse_option(options, arg, rest, cli.SHARED)
 
 
-def _letters(given: Arguments, rows: tuple[Option, ...], word: str, rest: list[str]) -> bool:
+def _short_options(args: Arguments, rows: tuple[Option, ...], arg: str, rest: list[str]) -> bool:
     """Reads ``-it``, ``-uroot``, ``-itu root``: combined switches, the last one with a value."""
     short = {row[1][1:]: row for row in rows if row[1]}
-    if word[1] not in short:
+    if arg[1] not in short:
         return False
-    for at, letter in enumerate(word[1:], 2):
+    for at, letter in enumerate(arg[1:], 2):
         row = short.get(letter)
         if row is None:
-            raise UsageError(f"unknown option -{letter} in {word}; see dnet-tui {given.command} --help")
+            raise UsageError(f"unknown option -{letter} in {arg}; see dnet-tui {args.command} --help")
         if row[2]:
-            value = word[at:].removeprefix("=")
-            _set(given, row, value or None, rest)
+            value = arg[at:].removeprefix("=")
+            _set(args, row, value or None, rest)
             return True
-        _set(given, row, None, rest)
+        _set(args, row, None, rest)
     return True
 
 
-def _set(given: Arguments, row: Option, value: str | None, rest: list[str]) -> None:
-    name, _, wanted, _ = row
+def _set(args: Arguments, row: Option, value: str | None, rest: list[str]) -> None:
+    name, _, metavar, _ = row
     field = name.removeprefix("--").replace("-", "_")
-    if not wanted:
-        setattr(given, field, True)
+    if not metavar:
+        setattr(args, field, True)
         return
     if value is None:
         if not rest or rest[0] == "--":
-            raise UsageError(f"{name} needs a value: {name} {wanted}")
+            raise UsageError(f"{name} needs a value: {name} {metavar}")
         value = rest.pop(0)
     if field == "env":
-        given.env = (*given.env, value)
+        args.env = (*args.env, value)
     elif field == "filter":
-        given.filter = f"{given.filter} {value}".strip()
+        args.filter = f"{args.filter} {value}".strip()
     elif field == "timeout":
-        given.timeout = _seconds(value, name)
-        if not given.timeout:
+        args.timeout = _seconds(value, name)
+        if not args.timeout:
             raise UsageError(f"{name} cannot be 0")
-    elif given.command == "forward" and field in ("port", "local") and getattr(given, field):
+    elif args.command == "forward" and field in ("port", "local") and getattr(args, field):
         raise UsageError(f"{name} is given twice; give several ports as PORT:LOCAL")
     elif not value:
-        raise UsageError(f"{name} needs a value: {name} {wanted}")
+        raise UsageError(f"{name} needs a value: {name} {metavar}")
     else:
-        setattr(given, field, value)
+        setattr(args, field, value)
 
 
-def _check(given: Arguments) -> None:
-    if given.command in DOCKER_LINES and not given.words:
+def _check(args: Arguments) -> None:
+    if args.command in DOCKER_LINES and not args.positionals:
         raise UsageError(
-            f"{given.command} needs a docker command: dnet-tui {given.command} -- docker service scale web=3"
+            f"{args.command} needs a docker command: dnet-tui {args.command} -- docker service scale web=3"
         )
-    if given.command != "exec":
+    if args.command != "exec":
         return
-    if given.allow_helper and not given.tools:
+    if args.allow_helper and not args.tools:
         raise UsageError("--allow-helper needs --tools")
-    if given.tools:
+    if args.tools:
         for name in ("all", "nodes", "user", "workdir", "env", "privileged"):
-            if getattr(given, name):
+            if getattr(args, name):
                 raise UsageError(f"--tools runs as root, beside the container; omit --{name}")
-    if given.nodes:
-        _check_nodes(given)
+    if args.nodes:
+        _check_nodes(args)
         return
-    if not given.target:
+    if not args.target:
         raise UsageError("exec needs the name of a service, task or container: dnet-tui exec NAME -- COMMAND")
-    if given.json and not given.all:
+    if args.json and not args.all:
         raise UsageError("--json needs --all or --nodes")
-    if given.all:
-        if not given.words:
+    if args.all:
+        if not args.positionals:
             raise UsageError("--all needs a command: dnet-tui exec --all SERVICE -- COMMAND")
-        if given.interactive or given.tty:
+        if args.interactive or args.tty:
             raise UsageError("--all runs without stdin and terminal; omit -i and -t")
 
 
-def _check_nodes(given: Arguments) -> None:
-    if given.target and not given.words:
-        given.target, given.words = "", (given.target,)  # all words after `--` are the command
-    elif given.target:
-        given.target, given.words = "", (given.target, *given.words)
-    if not given.words:
+def _check_nodes(args: Arguments) -> None:
+    if args.target and not args.positionals:
+        args.target, args.positionals = "", (args.target,)  # all words after `--` are the command
+    elif args.target:
+        args.target, args.positionals = "", (args.target, *args.positionals)
+    if not args.positionals:
         raise UsageError("--nodes needs a command: dnet-tui exec --nodes -- uptime")
     for name in ("all", "interactive", "tty", "user", "workdir", "env", "privileged"):
-        if getattr(given, name):
+        if getattr(args, name):
             raise UsageError(f"--nodes runs on the machines, as the SSH user; omit --{name}")
 
 
 def _seconds(text: str, name: str) -> float:
-    found = _SPAN.fullmatch(text)
-    if not text or found is None:
+    match = _DURATION.fullmatch(text)
+    if not text or match is None:
         raise UsageError(f"{name} takes a time such as 90s, 10m or 1h30m, not {text}")
-    hours, minutes, seconds = (float(part) if part else 0.0 for part in found.groups())
+    hours, minutes, seconds = (float(part) if part else 0.0 for part in match.groups())
     return hours * 3600 + minutes * 60 + seconds
 
 
@@ -448,7 +448,7 @@ def since(text: str, now: float) -> float:
 
     if re.fullmatch(r"\d{9,}(\.\d+)?", text):
         return float(text)
-    if _SPAN.fullmatch(text):
+    if _DURATION.fullmatch(text):
         return now - _seconds(text, "--since")
     try:
         return datetime.fromisoformat(text).timestamp()
@@ -464,7 +464,7 @@ def usage(command: str) -> str:
 def notes(command: str) -> str:
     """The text that follows a command's options in its help and in the manual page."""
     codes = "" if command in ("exec", "config", "man", "doctor", *DOCKER_LINES, *_MIXED) else _CODES
-    return _MORE.get(command, "") + codes
+    return _NOTES.get(command, "") + codes
 
 
 def help_text(command: str) -> str:

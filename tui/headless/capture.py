@@ -4,86 +4,88 @@ from __future__ import annotations
 
 import time
 
-from backends.capture.book import Packet, Way
-from backends.capture.capture import SIZE, Capture, interest, running
+from backends.capture.capture import DEFAULT_FILE_MIB, Capture, interest, running
+from backends.capture.options import CaptureOptions
+from backends.capture.packet_log import DeliveryStatus, Packet
 from backends.capture.pcap import PcapFile
-from backends.capture.wanted import Wanted
 from backends.errors import BackendError
 from backends.model import Kind
 from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.entering import entered
-from tui.headless.find_container import named
+from tui.headless.find_container import resolve_name
+from tui.headless.probes import start_probes
 from tui.headless.settle import ClusterWatch, ConnectedCluster, Need
-from tui.tables.capture import side, time_of
+from tui.tables.capture import format_endpoint, time_of
 from tui.text.ago import stamp
 from tui.text.span import line
 
 _KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NETWORK)
 _NEED = Need(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}), everywhere=True)
 #: Packets that wait for their fate while others are printed.
-_KEPT = 50_000
+_MAX_PACKETS = 50_000
 
 
-async def run(connection: ConnectedCluster, given: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style) -> int:
     """Captures until it is interrupted or the file is full; the exit code. Raises ``UsageError``, ``BackendError``."""
     cluster = connection.cluster
-    if not given.words:
+    if not args.positionals:
         raise UsageError("capture needs the name of a container, task, service or network: dnet-tui capture web")
     try:
-        wanted = Wanted.of(given.port, given.bytes)
+        capture_filter = CaptureOptions.of(args.port, args.bytes)
     except ValueError as problem:
         raise UsageError(str(problem)) from None
-    if given.size and not (given.size.isdecimal() and int(given.size)):
-        raise UsageError(f"--size takes a number of MiB, not {given.size}")
+    if args.size and not (args.size.isdecimal() and int(args.size)):
+        raise UsageError(f"--size takes a number of MiB, not {args.size}")
     with ClusterWatch(cluster) as watch:
-        answer = await watch.settle(_NEED, given.timeout)
-        keys = [named(answer.snapshot, word, _KINDS, answer.unasked) for word in given.words]
-        cluster.watch(interest(answer.snapshot))
-        answer = await watch.settle(_NEED, given.timeout)
-    places = running(answer.snapshot, keys)
-    if not places:
-        raise BackendError(f"no container of {' and '.join(given.words)} runs.")
-    blind = [one.way is None for one in await entered(cluster, set(places.values()))]
-    if all(blind):
+        result = await watch.settle(_NEED, args.timeout)
+        keys = [resolve_name(result.snapshot, word, _KINDS, result.skipped) for word in args.positionals]
+        cluster.watch(interest(result.snapshot))
+        result = await watch.settle(_NEED, args.timeout)
+    containers = running(result.snapshot, keys)
+    if not containers:
+        raise BackendError(f"no container of {' and '.join(args.positionals)} runs.")
+    inaccessible = [one.method is None for one in await start_probes(cluster, set(containers.values()))]
+    if all(inaccessible):
         return 1
-    file = PcapFile(given.write, int(given.size or SIZE) << 20) if given.write else None
-    capture = Capture(cluster, keys, wanted, lambda: None if file else printed.more(), _KEPT)
-    printed = _Printed(capture, given, style)
+    file = PcapFile(args.write, int(args.size or DEFAULT_FILE_MIB) << 20) if args.write else None
+    capture = Capture(cluster, keys, capture_filter, lambda: None if file else printer.print_new(), _MAX_PACKETS)
+    printer = _PacketPrinter(capture, args, style)
     capture.write_to(file)
     try:
         await capture.run()
     finally:
-        missed = sum(capture.book.missed.values())
+        missed = sum(capture.packet_log.missed.values())
         if capture.ended:
-            plain.say(capture.ended)
-        plain.say(f"{capture.book.total:,} packets, {missed:,} missed" + (f"; {given.write}" if file else ""))
+            plain.print_message(capture.ended)
+        plain.print_message(
+            f"{capture.packet_log.total:,} packets, {missed:,} missed" + (f"; {args.write}" if file else "")
+        )
         for id, why in capture.problems.items():
-            name = capture.book.places.get(id) or answer.snapshot.node_name(id)
-            plain.say(f"{name}: {why.rstrip('.')}.")
+            name = capture.packet_log.containers.get(id) or result.snapshot.node_name(id)
+            plain.print_message(f"{name}: {why.rstrip('.')}.")
     broken = capture.ended and file is not None and not file.full
-    return 3 if any(blind) or capture.problems or broken else 0
+    return 3 if any(inaccessible) or capture.problems or broken else 0
 
 
-class _Printed:
+class _PacketPrinter:
     """Prints packets in their order, each once it is known whether it arrived."""
 
-    def __init__(self, capture: Capture, given: Arguments, style: plain.Style) -> None:
-        self._book, self._given, self._style, self._next = capture.book, given, style, 0
+    def __init__(self, capture: Capture, args: Arguments, style: plain.Style) -> None:
+        self._buffer, self._args, self._style, self._next = capture.packet_log, args, style, 0
 
-    def more(self) -> None:
-        book = self._book
-        self._next = max(self._next, book.total - len(book.packets))
-        while (packet := book.packets.get(self._next)) and packet.arrived is not Way.UNDERWAY:
+    def print_new(self) -> None:
+        buffer = self._buffer
+        self._next = max(self._next, buffer.total - len(buffer.packets))
+        while (packet := buffer.packets.get(self._next)) and packet.arrived is not DeliveryStatus.UNDERWAY:
             self._next += 1
-            if packet.what != "ack" or self._given.all:
+            if packet.what != "ack" or self._args.all:
                 self._print(packet)
         plain.flush()
 
     def _print(self, packet: Packet) -> None:
         head = packet.head
-        if self._given.json:
+        if self._args.json:
             plain.record(
                 {
                     "time": stamp(packet.time),
@@ -101,12 +103,14 @@ class _Printed:
                 }
             )
             return
-        ends = f"{side(packet.source, head.source_port)} > {side(packet.target, head.target_port)}"
-        tone = "err" if packet.arrived is Way.LOST else "muted"
-        words = (
+        endpoints = (
+            f"{format_endpoint(packet.source, head.source_port)} > {format_endpoint(packet.target, head.target_port)}"
+        )
+        tone = "err" if packet.arrived is DeliveryStatus.LOST else "muted"
+        parts = (
             (f"{packet.what:<9} ", "bold"),
             packet.text,
             (f"  {head.size} bytes", "muted"),
             (f"  {packet.arrived}", tone),
         )
-        plain.line(line((f"{time_of(packet, time.time())}  ", "muted"), f"{ends:<36} ", *words), self._style)
+        plain.line(line((f"{time_of(packet, time.time())}  ", "muted"), f"{endpoints:<36} ", *parts), self._style)

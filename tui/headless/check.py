@@ -7,19 +7,19 @@ from dataclasses import replace
 
 from backends.api import Cluster, Interest, Json
 from backends.model import Kind, Snapshot
+from backends.state.evaluation import services_health
 from backends.state.findings import Finding, findings
-from backends.state.judged import services_health
 from backends.state.wording import listing
 from tui.cli import UsageError
-from tui.frame.interest import MOST
+from tui.frame.interest import MAX_SERVICES
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.load import measured
+from tui.headless.load import wait_for_metrics
 from tui.headless.settle import ClusterWatch, Need
 from tui.text.ago import stamp
 from tui.text.clean import clean
 
-_OWN = frozenset({Kind.CONTAINER})
+_PER_NODE = frozenset({Kind.CONTAINER})
 #: Checks by the names that findings have for them, with the kinds that each needs beside nodes and services.
 CHECKS: dict[str, frozenset[Kind]] = {
     "replicas": frozenset(),
@@ -27,14 +27,14 @@ CHECKS: dict[str, frozenset[Kind]] = {
     "nodes": frozenset(),
     "quorum": frozenset(),
     "certificate": frozenset(),
-    "networks": _OWN | {Kind.NETWORK},
-    "ports": _OWN,
-    "health": _OWN,
-    "disk": _OWN,
-    "load": _OWN,
+    "networks": _PER_NODE | {Kind.NETWORK},
+    "ports": _PER_NODE,
+    "health": _PER_NODE,
+    "disk": _PER_NODE,
+    "load": _PER_NODE,
 }
 #: Checks that an engine without a swarm has an answer to.
-_LOCAL = frozenset(name for name, kinds in CHECKS.items() if kinds == _OWN)
+_LOCAL = frozenset(name for name, kinds in CHECKS.items() if kinds == _PER_NODE)
 #: Checks that rest on figures of the nodes.
 _MEASURED = frozenset({"disk", "load"})
 #: Checks that each node itself has to answer.
@@ -45,9 +45,9 @@ CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
 #: managers know more, and agents of monitoring wait for ten.
 _RESERVE = 7.0
 #: Problems that are named in the line; JSON has all.
-_NAMED = 20
+_MAX_PROBLEMS = 20
 #: Characters of the line at most: agents of monitoring cut, or refuse, what is longer.
-_LONGEST = 1000
+_MAX_LINE_LENGTH = 1000
 
 
 def unknown(why: str, as_json: bool) -> int:
@@ -55,65 +55,72 @@ def unknown(why: str, as_json: bool) -> int:
     return _write("UNKNOWN", why, as_json)
 
 
-async def run(cluster: Cluster, given: Arguments) -> int:
+async def run(cluster: Cluster, args: Arguments) -> int:
     """Waits for what the checks need, and writes their result; the exit code. Raises ``BackendError`` where there is no
     answer, and ``UsageError``."""
-    names = tuple(dict.fromkeys(given.words)) or tuple(CHECKS)
+    names = tuple(dict.fromkeys(args.positionals)) or tuple(CHECKS)
     if wrong := next((name for name in names if name not in CHECKS), ""):
         raise UsageError(f"there is no check {wrong}; checks are {', '.join(CHECKS)}")
     kinds = frozenset({Kind.NODE, Kind.SERVICE}).union(*(CHECKS[name] for name in names))
-    end, patience = time.monotonic() + given.timeout, max(2.0, given.timeout - _RESERVE)
+    deadline, node_timeout = time.monotonic() + args.timeout, max(2.0, args.timeout - _RESERVE)
     # Figures are read from the start on: a node that hangs must not take the time of the others.
-    measures = not _MEASURED.isdisjoint(names)
+    needs_metrics = not _MEASURED.isdisjoint(names)
     with ClusterWatch(cluster) as watch:
-        cluster.watch(Interest(kinds=kinds, load=measures, all_load=True))
+        cluster.watch(Interest(kinds=kinds, load=needs_metrics, all_load=True))
         # The managers first: a node that hangs must not take the time of what they know.
-        known = (await watch.settle(Need(kinds), given.timeout)).snapshot
+        initial = (await watch.settle(Need(kinds), args.timeout)).snapshot
         # Only tasks tell why replicas are missing, that one fails again and again, and how many addresses are taken; of
         # large swarms the addresses are estimated.
-        services = frozenset(id for id, h in services_health(known, time.time()).items() if h.running < h.wanted)
-        if {"replicas", "updates"}.intersection(names) or ("networks" in names and len(known.services) <= MOST):
+        services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.wanted)
+        if {"replicas", "updates"}.intersection(names) or (
+            "networks" in names and len(initial.services) <= MAX_SERVICES
+        ):
             kinds |= {Kind.TASK}
-        cluster.watch(Interest(kinds=kinds, services=services, load=measures, all_load=True))
+        cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))
         need = Need(kinds, services=services)
-        answer = await watch.settle(need, max(0.0, end - time.monotonic()))
+        result = await watch.settle(need, max(0.0, deadline - time.monotonic()))
         if Kind.CONTAINER in kinds:
-            left = max(0.0, end - time.monotonic())
-            limit = left if _ON_NODES.intersection(given.words) else min(left, patience)
-            answer = await watch.settle(replace(need, everywhere=True), limit)
-        unasked = answer.unasked
-        if measures:
-            left = max(0.0, end - time.monotonic())
-            limit = left if _MEASURED.intersection(given.words) else min(left, patience)
-            unasked = (*unasked, *await measured(cluster, watch, limit))
+            left = max(0.0, deadline - time.monotonic())
+            limit = left if _ON_NODES.intersection(args.positionals) else min(left, node_timeout)
+            result = await watch.settle(replace(need, everywhere=True), limit)
+        skipped = result.skipped
+        if needs_metrics:
+            left = max(0.0, deadline - time.monotonic())
+            limit = left if _MEASURED.intersection(args.positionals) else min(left, node_timeout)
+            skipped = (*skipped, *await wait_for_metrics(cluster, watch, limit))
             if names == ("disk",):  # which takes no list of containers
                 read = {id for id, load in cluster.snapshot.load.items() if load.at}
-                unasked = tuple(one for one in unasked if one.node_id not in read)
-        while (lacks := "certificate" in names and _lacks_settings(cluster.snapshot)) and end > time.monotonic():
-            await watch.change(end - time.monotonic())
+                skipped = tuple(one for one in skipped if one.node_id not in read)
+        while (lacks := "certificate" in names and _lacks_settings(cluster.snapshot)) and deadline > time.monotonic():
+            await watch.change(deadline - time.monotonic())
     snapshot, now = cluster.snapshot, time.time()
-    found = [f for f in findings(snapshot, now) if f.check in names and f.severity in ("err", "warn")]
-    missing = [*dict.fromkeys(node.node or "other nodes" for node in unasked)]
-    unsure = f"not asked: {listing(missing)}" if missing else ""
+    relevant = [f for f in findings(snapshot, now) if f.check in names and f.severity in ("err", "warn")]
+    missing = [*dict.fromkeys(node.node or "other nodes" for node in skipped)]
+    caveat = f"not asked: {listing(missing)}" if missing else ""
     if "disk" in names:
         loads = snapshot.load.items()
         unmeasured = sorted(snapshot.node_name(id) for id, one in loads if one.at and not one.disk)
         if unmeasured:
             more = f"disk not measured, which takes Python or awk there: {listing(unmeasured)}"
-            missing, unsure = [*dict.fromkeys((*missing, *unmeasured))], "; ".join(filter(None, (unsure, more)))
-    blind = "" if _LOCAL.issuperset(names) else _blind(snapshot)
-    blind = blind or ("the engine did not tell when its certificate ends" if lacks else "")
-    if any(_is_critical(f, snapshot, now) for f in found):
+            missing, caveat = [*dict.fromkeys((*missing, *unmeasured))], "; ".join(filter(None, (caveat, more)))
+    unknown_reason = "" if _LOCAL.issuperset(names) else _why_swarm_unknown(snapshot)
+    unknown_reason = unknown_reason or ("the engine did not tell when its certificate ends" if lacks else "")
+    if any(_is_critical(f, snapshot, now) for f in relevant):
         status = "CRITICAL"
-    elif found:
+    elif relevant:
         status = "WARNING"
     else:
         # The managers know the tasks of all nodes: other containers are missed only where somebody asks for them.
-        blind = blind or (unsure if _ON_NODES.intersection(given.words) else "")
-        status = "UNKNOWN" if blind else "OK"
-    said = [_brief(f, snapshot, now) for f in found[:_NAMED]]
-    said += [f"{len(found) - _NAMED} more"] if len(found) > _NAMED else []
-    text = "; ".join(filter(None, (", ".join(said) or blind or ", ".join(names), "" if blind == unsure else unsure)))
+        unknown_reason = unknown_reason or (caveat if _ON_NODES.intersection(args.positionals) else "")
+        status = "UNKNOWN" if unknown_reason else "OK"
+    summaries = [_brief(f, snapshot, now) for f in relevant[:_MAX_PROBLEMS]]
+    summaries += [f"{len(relevant) - _MAX_PROBLEMS} more"] if len(relevant) > _MAX_PROBLEMS else []
+    text = "; ".join(
+        filter(
+            None,
+            (", ".join(summaries) or unknown_reason or ", ".join(names), "" if unknown_reason == caveat else caveat),
+        )
+    )
     problems: list[Json] = [
         {
             "check": f.check,
@@ -122,13 +129,13 @@ async def run(cluster: Cluster, given: Arguments) -> int:
             "id": f.key.id,
             "name": f.name,
             "state": f.word,
-            "text": f.sentence,
+            "text": f.message,
             "error": f.error,
             "since": stamp(f.since),
         }
-        for f in found
+        for f in relevant
     ]
-    return _write(status, text, given.json, checks=[*names], problems=problems, unasked=[*missing])
+    return _write(status, text, args.json, checks=[*names], problems=problems, unasked=[*missing])
 
 
 def _write(status: str, text: str, as_json: bool, **more: Json) -> int:
@@ -136,7 +143,7 @@ def _write(status: str, text: str, as_json: bool, **more: Json) -> int:
         plain.record({"status": status.lower(), "code": CODES[status], "text": text, **more})
     else:
         # A bar would begin performance data.
-        plain.write(f"{status} {clean(text).replace('|', '/')[:_LONGEST]}\n")
+        plain.write(f"{status} {clean(text).replace('|', '/')[:_MAX_LINE_LENGTH]}\n")
     return CODES[status]
 
 
@@ -144,7 +151,7 @@ def _lacks_settings(snapshot: Snapshot) -> bool:
     return snapshot.swarm is None and snapshot.is_manager and not snapshot.manager_problem
 
 
-def _blind(snapshot: Snapshot) -> str:
+def _why_swarm_unknown(snapshot: Snapshot) -> str:
     """Why the state of the swarm is not known; empty where it is."""
     if not snapshot.in_swarm:
         return f"this engine is in no swarm; it has the checks {listing(sorted(_LOCAL))}"
@@ -159,7 +166,7 @@ def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
 
 def _brief(finding: Finding, snapshot: Snapshot, now: float) -> str:
     """``shop_worker 1/4``, ``worker-5 down (heartbeat failure)``."""
-    first, _, rest = finding.sentence.partition("; ")
+    first, _, rest = finding.message.partition("; ")
     if finding.check in ("replicas", "updates"):
         health = services_health(snapshot, now)[finding.key.id]
         # Where all run, the rest of the sentence is what is wrong.

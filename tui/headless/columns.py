@@ -58,13 +58,13 @@ _MUTED = frozenset(
 _TONES = {"unhealthy": "err", "exited": "muted", "dead": "err", "rejected": "err", "orphaned": "warn", "drain": "muted"}
 
 
-def write(records: Iterable[Record], printed: str, given: Arguments, style: plain.Style, now: float = 0.0) -> None:
+def write(records: Iterable[Record], printed: str, args: Arguments, style: plain.Style, now: float = 0.0) -> None:
     """Prints records: as JSON, or as a table with the columns of ``printed``."""
-    if given.json:
+    if args.json:
         for record in records:
             plain.record(record)
     else:
-        names, aligns = columns(printed, given.wide)
+        names, aligns = columns(printed, args.wide)
         rows = [cells(names, record, now) for record in records]
         plain.table([name.upper() for name in names], rows, style, aligns)
     plain.flush()

@@ -29,33 +29,33 @@ if TYPE_CHECKING:
 
 SHELLS = ("bash", "zsh", "fish")
 #: A word and its description.
-_Offer = tuple[str, str]
+_Completion = tuple[str, str]
 #: Asks the shell to complete a path.
-_PATHS: _Offer = (":paths", "")
+_PATHS: _Completion = (":paths", "")
 #: Words that need no quotes in any shell; no others are offered.
 _PLAIN = re.compile(r"[\w/.-][\w@+=:,/.-]*", re.ASCII)
 _REDIRECTION = re.compile(r"\s[\d&]?[<>]{1,3}&?\s*[^\s<>]*")
 _REDIRECTING = re.compile(rf"{_REDIRECTION.pattern}$")
 #: Seconds that the engine has to answer.
-_LIMIT = 1.0
+_TIMEOUT = 1.0
 #: Characters up to which a line is completed.
-_LONGEST = 10_000
+_MAX_LINE_LENGTH = 10_000
 #: Words of the usage lines that stand for several kinds of names.
-_MEANS = {"FROM": "SERVICE|CONTAINER|NODE", "TO": "SERVICE|CONTAINER|NODE"}
+_PLACEHOLDER_KINDS = {"FROM": "SERVICE|CONTAINER|NODE", "TO": "SERVICE|CONTAINER|NODE"}
 
 
-def run(given: Arguments) -> int:
+def run(args: Arguments) -> int:
     """Prints the script for a shell, or the offers for the line on stdin. Raises ``UsageError``."""
-    if given.line:
-        line = sys.stdin.buffer.read(_LONGEST + 1).decode(errors="replace").removesuffix("\n")
-        found = offers(line) if len(line) <= _LONGEST else []
-        return cli.show("".join(f"{word}\t{clean(about)}\n" for word, about in found))
-    if len(given.words) != 1 or given.words[0] not in SHELLS:
+    if args.line:
+        line = sys.stdin.buffer.read(_MAX_LINE_LENGTH + 1).decode(errors="replace").removesuffix("\n")
+        candidates = completions(line) if len(line) <= _MAX_LINE_LENGTH else []
+        return cli.show("".join(f"{word}\t{clean(about)}\n" for word, about in candidates))
+    if len(args.positionals) != 1 or args.positionals[0] not in SHELLS:
         raise UsageError("completion needs one shell: bash, zsh or fish")
-    return cli.show(files("tui.headless").joinpath(f"completion.{given.words[0]}").read_text(encoding="utf-8"))
+    return cli.show(files("tui.headless").joinpath(f"completion.{args.positionals[0]}").read_text(encoding="utf-8"))
 
 
-def offers(line: str) -> list[_Offer]:
+def completions(line: str) -> list[_Completion]:
     """Completes the last word of a line, which begins with the program's name."""
     if _REDIRECTING.search(line):
         return [_PATHS]
@@ -67,9 +67,11 @@ def offers(line: str) -> list[_Offer]:
     else:
         return []
     typed = last[:-1]
-    found = dict(_Line(words).offers(typed))
-    fitting = [(word, about) for word, about in found.items() if word.startswith(typed) and _PLAIN.fullmatch(word)]
-    return fitting or [_PATHS] * (_PATHS[0] in found)
+    candidates = dict(_Line(words).candidates(typed))
+    matching = [
+        (word, about) for word, about in candidates.items() if word.startswith(typed) and _PLAIN.fullmatch(word)
+    ]
+    return matching or [_PATHS] * (_PATHS[0] in candidates)
 
 
 class _Line:
@@ -79,7 +81,7 @@ class _Line:
         self._options = StartOptions()
         self._rows = cli.OPTIONS
         self._arguments: list[str] = []
-        self._awaited: Option | None = None
+        self._pending_option: Option | None = None
         self._ended = False
         """True where no option of ours can follow."""
         for word in words:
@@ -87,9 +89,9 @@ class _Line:
 
     def _take(self, word: str) -> None:
         command = self._options.command
-        if self._awaited is not None:
-            self._set(self._awaited, word)
-            self._awaited = None
+        if self._pending_option is not None:
+            self._set(self._pending_option, word)
+            self._pending_option = None
         elif self._ended or not word.startswith("-"):
             if not command and word in arguments.OPTIONS:
                 self._options.command = word
@@ -104,12 +106,12 @@ class _Line:
             # Of ``-itu`` the last letter may take a value.
             row = self._row(name) or (self._row(f"-{name[-1]}") if name[1:].isalpha() else None)
             if row is not None and row[2] and not equals:
-                self._awaited = row
+                self._pending_option = row
             elif row is not None:
                 self._set(row, value)
             else:
                 with contextlib.suppress(UsageError):
-                    cli.take(self._options, word, [])  # -HURL
+                    cli.parse_option(self._options, word, [])  # -HURL
 
     def _row(self, name: str) -> Option | None:
         return next((row for row in self._rows if name in row[:2]), None)
@@ -117,15 +119,15 @@ class _Line:
     def _set(self, row: Option, value: str) -> None:
         if row in cli.OPTIONS:
             with contextlib.suppress(UsageError):
-                cli.take(self._options, row[0], [value])
+                cli.parse_option(self._options, row[0], [value])
         if row[0] == "--nodes":
             self._arguments.append(row[0])  # it stands in the place of exec's target
 
-    def offers(self, typed: str) -> Iterable[_Offer]:
+    def candidates(self, typed: str) -> Iterable[_Completion]:
         """Lists what may follow; not all of it begins with ``typed``."""
         command = self._options.command
-        if self._awaited is not None:
-            return self._values(self._awaited)
+        if self._pending_option is not None:
+            return self._values(self._pending_option)
         if typed.startswith("-") and not self._ended:
             name, equals, _ = typed.partition("=")
             if not equals:
@@ -142,9 +144,9 @@ class _Line:
             return (*((f"{name}:", about) for name, about in names), _PATHS)
         if command == "exec" and self._ended:
             return ()
-        return self._names(self._wanted())
+        return self._names(self._next_placeholder())
 
-    def _wanted(self) -> str:
+    def _next_placeholder(self) -> str:
         """Finds the next argument in the command's usage line: ``SERVICE|TASK|CONTAINER``."""
         usage = arguments.usage(self._options.command).partition("\n")[0].partition("[--")[0]
         slots = [word.strip("[]").partition("[")[0] for word in usage.split()[1:]]
@@ -152,7 +154,7 @@ class _Line:
             slots[-1:] = slots[-2:-1] * len(self._arguments)
         return next(iter(slots[len(self._arguments) :]), "")
 
-    def _values(self, row: Option) -> Iterable[_Offer]:
+    def _values(self, row: Option) -> Iterable[_Completion]:
         match row[0]:
             case "--view":
                 return ((name, "") for name in tabs.names())
@@ -164,14 +166,14 @@ class _Line:
                 return ((one.name, one.url) for one in list_contexts(os.environ, Path(folders.home())))
         return self._names(row[2])
 
-    def _names(self, wanted: str) -> Iterator[_Offer]:
+    def _names(self, placeholder: str) -> Iterator[_Completion]:
         """Lists the values that a word of a usage line, or the value name of an option, stands for: ``a|b`` these
         two."""
-        kinds = _MEANS.get(wanted, wanted).split("|")
+        kinds = _PLACEHOLDER_KINDS.get(placeholder, placeholder).split("|")
         yield from ((kind, "") for kind in kinds if kind.islower() and len(kinds) > 1)
-        if wanted in ("PATH", "FILE"):
+        if placeholder in ("PATH", "FILE"):
             yield _PATHS
-        elif wanted == "CHECK":
+        elif placeholder == "CHECK":
             from tui.headless.check import CHECKS
 
             yield from ((name, "") for name in CHECKS if name not in self._arguments)
@@ -180,10 +182,10 @@ class _Line:
 
             snapshot = self._snapshot("containers" if "CONTAINER" in named else "services")
             for kind in named:
-                for one in getattr(snapshot, f"{kind.lower()}s").values():
-                    yield container_name(one, snapshot) if kind == "CONTAINER" else one.name, kind.lower()
+                for obj in getattr(snapshot, f"{kind.lower()}s").values():
+                    yield container_name(obj, snapshot) if kind == "CONTAINER" else obj.name, kind.lower()
 
-    def _docker(self, typed: str) -> Iterable[_Offer]:
+    def _docker(self, typed: str) -> Iterable[_Completion]:
         """Completes a docker command as the ``:`` line does."""
         from backends.change.candidates import CompletionContext
         from backends.change.cli.flags import Source
@@ -192,19 +194,19 @@ class _Line:
         if not self._arguments and "docker".startswith(typed):
             return [("docker", "a docker command that changes something")]
         text = f"{quoting.join(self._arguments)} {typed and quoting.quote(typed)}"
-        found = complete(text, len(text), CompletionContext(self._snapshot("containers", "tree", "images")))
-        if found.source is Source.FILE:
+        result = complete(text, len(text), CompletionContext(self._snapshot("containers", "tree", "images")))
+        if result.source is Source.FILE:
             return [_PATHS]
-        return ((one.text, one.detail) for one in found.candidates if not one.makes)
+        return ((one.text, one.detail) for one in result.candidates if not one.creates)
 
     def _snapshot(self, *views: str) -> Snapshot:
         """Asks the engine for the objects of some views; empty where it is elsewhere or too slow."""
         from backends.first_snapshot import first_snapshot
         from backends.model import EMPTY, Kind
-        from tui.start.first_answers import first_answers, first_kinds
+        from tui.start.first_requests import first_kinds, send_first_requests
 
         kinds = {kind for view in views for kind in first_kinds(view)}
-        asked = first_answers(self._options, kinds)
-        if asked is None or not asked[1].arrived(_LIMIT):
+        prefetch = send_first_requests(self._options, kinds)
+        if prefetch is None or not prefetch[1].wait_all(_TIMEOUT):
             return EMPTY
-        return first_snapshot(asked[1], asked[0].url, map(Kind, kinds), certificate=False) or EMPTY
+        return first_snapshot(prefetch[1], prefetch[0].url, map(Kind, kinds), certificate=False) or EMPTY

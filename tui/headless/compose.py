@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from backends.change.stack.written import compose_file
+from backends.change.stack.export import compose_file
 from backends.change.steps import Recorder
 from tui.cli import UsageError
 from tui.headless import plain
@@ -13,23 +13,23 @@ from tui.headless.settle import ClusterWatch, ConnectedCluster, Need
 from tui.text.clean import clean
 
 
-async def run(connection: ConnectedCluster, given: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs ``compose``; the exit code. Raises ``UsageError`` and ``BackendError``."""
-    if len(given.words) not in (1, 2):
+    if len(args.positionals) not in (1, 2):
         raise UsageError("compose takes the name of a stack, and a file to write")
     with ClusterWatch(connection.cluster) as watch:
-        await watch.settle(Need(frozenset()), given.timeout)
-    stack, *files = given.words
+        await watch.settle(Need(frozenset()), args.timeout)
+    stack, *files = args.positionals
     path = Path(files[0] if files else f"{stack}.yaml")
-    written = await compose_file(Recorder(connection.cluster.engine), stack)
+    compose = await compose_file(Recorder(connection.cluster.engine), stack)
     try:
-        written.write(path)
+        compose.write(path)
     except FileExistsError as error:
         raise UsageError(f"{error.filename} is there already; name another file") from None
     except OSError as error:
-        plain.say(f"{error.filename or path} cannot be written: {error.strerror}.")
+        plain.print_message(f"{error.filename or path} cannot be written: {error.strerror}.")
         return 1
-    for text in written.lost:
-        plain.say(f"left out: {text}")
+    for text in compose.lost:
+        plain.print_message(f"left out: {text}")
     plain.write(clean(str(path)) + "\n")
     return 0

@@ -15,23 +15,23 @@ from tui.text.clean import clean
 SAMPLE = Path(__file__).parents[1].joinpath("config.example.toml")
 
 
-def run(found: Settings, problems: Sequence[SettingsProblem], *, sample: bool) -> int:
+def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool) -> int:
     """Prints the path in use and errors, or the sample; returns the exit code."""
     if sample:
         plain.write(SAMPLE.read_text(encoding="utf-8"))
         return 0
     path = Path(folders.config_file())
     plain.write(f"{clean(str(path))}\n")
-    wrong = [*map(str, problems), *keymap_of(found)[1]]
-    for text in wrong:
+    errors = [*map(str, problems), *keymap_of(settings)[1]]
+    for text in errors:
         plain.write(f"{clean(text)}\n")
-    if found.misread:
+    if settings.misread:
         plain.write("All changes are refused until this is fixed.\n")
-    known = {entry.name.casefold() for entry in list_contexts(os.environ, Path(folders.home()))}
-    for name in found.contexts:
-        told = any(f"contexts.{name}:" in text for text in wrong)
-        if not is_address(name) and name.casefold() not in known and not told:
-            plain.say(f"contexts.{name} has no effect: there is no such docker context")
-    if not wrong and not path.exists():
-        plain.say("the file does not exist yet; dnet-tui config --sample prints one")
-    return 1 if wrong else 0
+    context_names = {entry.name.casefold() for entry in list_contexts(os.environ, Path(folders.home()))}
+    for name in settings.contexts:
+        reported = any(f"contexts.{name}:" in text for text in errors)
+        if not is_address(name) and name.casefold() not in context_names and not reported:
+            plain.print_message(f"contexts.{name} has no effect: there is no such docker context")
+    if not errors and not path.exists():
+        plain.print_message("the file does not exist yet; dnet-tui config --sample prints one")
+    return 1 if errors else 0

@@ -14,8 +14,8 @@ from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.errors import ReadOnly
 from backends.files.copying import copy_in, copy_out
-from backends.files.noting import copy_line, noted
-from backends.files.tree import Progress
+from backends.files.journaling import copy_line, journaled
+from backends.files.tree import CopyProgress
 from backends.files.writing import Declined, Overwrite
 from tui.actions.copy_line import parse_copy
 from tui.cli import UsageError
@@ -29,38 +29,38 @@ from tui.text.clean import clean
 _CLEAR_ROW = "\r\x1b[K"
 
 
-async def run(connection: ConnectedCluster, given: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Copies; the exit code. Raises ``UsageError`` and ``BackendError``."""
     cluster = connection.cluster
     try:
-        line = parse_copy((*["-L"] * given.follow_link, *["-a"] * given.archive, "--", *given.words))
+        line = parse_copy((*["-L"] * args.follow_link, *["-a"] * args.archive, "--", *args.positionals))
     except ValueError as problem:
         raise UsageError(str(problem)) from None
     if line.into and connection.readonly:
         raise ReadOnly(connection.readonly)
     with ClusterWatch(cluster) as watch:
-        finder = Finder(cluster, watch, given.timeout)
-        container = await finder.one(line.name, given.node, stopped=True)
+        finder = Finder(cluster, watch, args.timeout)
+        container = await finder.find_one(line.name, args.node, stopped=True)
         name = finder.name(container)
-    progress, terminal = Progress(), asyncio.Lock()
-    showing = asyncio.create_task(_show(progress, terminal)) if os.isatty(2) and not given.quiet else None
+    progress, terminal = CopyProgress(), asyncio.Lock()
+    progress_task = asyncio.create_task(_show_progress(progress, terminal)) if os.isatty(2) and not args.quiet else None
 
     async def confirm(overwrite: Overwrite) -> None:
         async with terminal:
-            if showing is not None:
+            if progress_task is not None:
                 sys.stderr.write(_CLEAR_ROW)
-            await _confirm(overwrite, line.name, given, connection.production)
+            await _confirm(overwrite, line.name, args, connection.production)
 
     try:
         if line.into:
             path = None if connection.demo else Path(folders.state(), "journal.jsonl")
             changer = Changer(cluster, Journal(path), connection.context)
-            said = copy_line(changer, container, line.local, line.path, *line.flags)
+            command = copy_line(changer, container, line.local, line.path, *line.flags)
             options = {"follow_link": line.follow_link, "archive": line.archive}
             work = copy_in(cluster, container, line.local, line.path, progress, confirm, **options)
-            place = f"{name}:" + await noted(changer, container, said, work)
+            destination = f"{name}:" + await journaled(changer, container, command, work)
         else:
-            place = str(
+            destination = str(
                 await copy_out(
                     cluster, container, line.path, line.local, progress, confirm, follow_link=line.follow_link
                 )
@@ -68,43 +68,43 @@ async def run(connection: ConnectedCluster, given: Arguments) -> int:
     except Declined as declined:
         raise UsageError(str(declined)) from None
     except asyncio.CancelledError as cancelled:
-        plain.say(f"cancelled. {str(cancelled) or 'Nothing of it is left.'}")
+        plain.print_message(f"cancelled. {str(cancelled) or 'Nothing of it is left.'}")
         raise
     except OSError as error:
-        plain.say(f"{error} Nothing was copied.")
+        plain.print_message(f"{error} Nothing was copied.")
         return 1
     finally:
-        if showing is not None:
-            showing.cancel()
+        if progress_task is not None:
+            progress_task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
-                await showing
-    for text in progress.left_out:
-        plain.say(f"left out: {text}")
+                await progress_task
+    for text in progress.skipped:
+        plain.print_message(f"left out: {text}")
     if progress.warning:
-        plain.say(progress.warning)
-    if not given.quiet:
-        plain.note(f"{size(progress.done)} copied to {place}")
+        plain.print_message(progress.warning)
+    if not args.quiet:
+        plain.note(f"{size(progress.done)} copied to {destination}")
     return 0
 
 
-async def _confirm(overwrite: Overwrite, name: str, given: Arguments, production: bool) -> None:
+async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
     """Asks as ``do`` does before a loss. Raises ``Declined``."""
-    loss = " ".join(overwrite.sentences(name))
-    if production and given.confirm:
-        if given.confirm != name:
+    loss = " ".join(overwrite.messages(name))
+    if production and args.confirm:
+        if args.confirm != name:
             raise Declined(f"--confirm has to be {name}, since this context is marked production.")
-    elif production or (overwrite.risk and not given.yes):
+    elif production or (overwrite.risk and not args.yes):
         why = "This context is marked production"
         if not (os.isatty(0) and os.isatty(2)):
             need = f"{why}; it needs --confirm {name}" if production else "There is no terminal to ask; use --yes"
             raise Declined(f"{loss} {need}.")
         plain.note(loss)
-        reply = await _ask(f"{why}. Type {name}: " if production else "Overwrite in place? [y/N] ")
+        reply = await _prompt(f"{why}. Type {name}: " if production else "Overwrite in place? [y/N] ")
         if not (reply == name if production else reply.lower() in ("y", "yes")):
             raise Declined("cancelled; nothing was changed")
 
 
-async def _ask(question: str) -> str:
+async def _prompt(question: str) -> str:
     """Reads a line from the terminal; the loop goes on meanwhile, so that ctrl-c works."""
     sys.stderr.write(clean(question))
     sys.stderr.flush()
@@ -117,17 +117,17 @@ async def _ask(question: str) -> str:
     return os.fsdecode(os.read(0, 4096)).strip()
 
 
-async def _show(progress: Progress, terminal: asyncio.Lock) -> None:
+async def _show_progress(progress: CopyProgress, terminal: asyncio.Lock) -> None:
     """Keeps one row of the terminal current, and clears it at the end."""
-    began = time.monotonic()
+    started = time.monotonic()
     try:
         while True:
             await asyncio.sleep(0.5)
             if not progress.done:
-                began = time.monotonic()
+                started = time.monotonic()
             if not progress.done or terminal.locked():  # a question is open
                 continue
-            rate = progress.done / (time.monotonic() - began)
+            rate = progress.done / (time.monotonic() - started)
             of = f" of {size(progress.total)}" if progress.total else ""
             sys.stderr.write(f"{_CLEAR_ROW}{size(progress.done)}{of}, {size(rate)}/s")
             sys.stderr.flush()

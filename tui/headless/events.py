@@ -16,35 +16,35 @@ from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
 from tui.headless.settle import ClusterWatch, Need
 from tui.tables.events import EventRow, events_table
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import fit
 from tui.text.span import line
 
 _NEED = Need(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
 #: Engines send remembered events at once, without an end mark: the replay counts as over after so many seconds of
 #: silence, or in all.
-_QUIET, _LONGEST = 0.5, 3.0
+_REPLAY_IDLE, _REPLAY_TIMEOUT = 0.5, 3.0
 #: Events that come together are printed together, in the order of their time whichever engine was first.
-_GATHER = 0.2
+_BATCH_WINDOW = 0.2
 
 
 class Printer:
     """Prints events that pass the filter, one a line."""
 
-    def __init__(self, log: EventLog, given: Arguments, style: plain.Style) -> None:
+    def __init__(self, log: EventLog, args: Arguments, style: plain.Style) -> None:
         self._table = events_table(log)
-        self._filter = filter_of(given.filter, self._table)
-        self._json, self._style = given.json, style
+        self._filter = filter_of(args.filter, self._table)
+        self._json, self._style = args.json, style
         self._number = 0
 
     def show(self, events: Sequence[Event], snapshot: Snapshot) -> None:
-        moment = Moment(snapshot, time.time())
+        ctx = RenderContext(snapshot, time.time())
         for event in events:
             self._number += 1
             row = EventRow(number=self._number, event=event)
-            if self._filter and not self._filter.predicate(row, moment):
+            if self._filter and not self._filter.predicate(row, ctx):
                 continue
-            record = record_of(self._table, row, moment)
+            record = record_of(self._table, row, ctx)
             if self._json:
                 plain.record(record)
             else:
@@ -66,34 +66,34 @@ class Printer:
         plain.line(row, self._style)
 
 
-async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
+async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     """Prints events; the exit code. With ``--follow`` it ends only when it is cancelled."""
     now = time.time()
-    since = arguments.since(given.since, now) if given.since else (now if given.follow else now - HISTORY)
+    since = arguments.since(args.since, now) if args.since else (now if args.follow else now - HISTORY)
     if now - since > HISTORY + 1:
         raise UsageError(f"--since goes back {duration(HISTORY)} at most: engines remember few events")
-    printer = Printer(cluster.events, given, style)
+    printer = Printer(cluster.events, args, style)
     with ClusterWatch(cluster) as watch:
-        answer = await watch.settle(_NEED, given.timeout)
-        if given.follow:
+        result = await watch.settle(_NEED, args.timeout)
+        if args.follow:
             # At once, since following has no end.
-            plain.missing(answer.unasked, given.json)
+            plain.print_skipped(result.skipped, args.json)
             plain.flush()
-        await _replayed(watch)
+        await _wait_for_replay(watch)
         seen = cluster.events.total
         printer.show([e for e in cluster.events.tail(seen) if e.at >= since], cluster.snapshot)
-        while given.follow:
+        while args.follow:
             await watch.change()
-            await watch.gather(_GATHER)
+            await watch.gather(_BATCH_WINDOW)
             new = cluster.events.after(seen)
             seen = cluster.events.total
             printer.show([e for e in new if e.at >= since], cluster.snapshot)
-    plain.missing(answer.unasked, given.json)
+    plain.print_skipped(result.skipped, args.json)
     plain.flush()
-    return 3 if answer.unasked else 0
+    return 3 if result.skipped else 0
 
 
-async def _replayed(watch: ClusterWatch) -> None:
-    end = time.monotonic() + _LONGEST
-    while await watch.change(_QUIET) and time.monotonic() < end:
+async def _wait_for_replay(watch: ClusterWatch) -> None:
+    deadline = time.monotonic() + _REPLAY_TIMEOUT
+    while await watch.change(_REPLAY_IDLE) and time.monotonic() < deadline:
         pass

@@ -16,12 +16,12 @@ from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
-from tui.headless.pipes import Inlet, Outlet
+from tui.headless.pipes import ThreadedReader, ThreadedWriter
 from tui.headless.settle import ClusterWatch
 from tui.terminal.handover import hand_over, window
 
 #: Exit codes for a command that cannot be executed, or is not found, as in shells and docker exec.
-CANNOT, NOT_FOUND = 126, 127
+NOT_EXECUTABLE, NOT_FOUND = 126, 127
 #: Left by the leave key, or the terminal went: the command was hung up on.
 HUNG_UP = 129
 _ABSENT = ("executable file not found", "no such file or directory")
@@ -29,7 +29,7 @@ _FORBIDDEN = ("permission denied", "exec format error", "is a directory")
 
 
 @runtime_checkable
-class Apart(Protocol):
+class DemuxedSession(Protocol):
     """A session that keeps stdout and stderr apart, as engines do where there is no terminal."""
 
     async def read_stream(self) -> tuple[str, bytes]:
@@ -39,79 +39,79 @@ class Apart(Protocol):
 
 async def next_bytes(session: ExecSession) -> tuple[str, bytes]:
     """The next bytes with the stream they came from; no bytes at the end."""
-    if isinstance(session, Apart):
+    if isinstance(session, DemuxedSession):
         return await session.read_stream()
     return "stdout", await session.read()
 
 
-def refused(error: BackendError) -> int:
+def exit_code_for(error: BackendError) -> int:
     """The exit code for a command that could not be started."""
     text = error.original.lower()
     if isinstance(error, NoShell):
         return NOT_FOUND
     if isinstance(error, ApiError):
-        if any(words in text for words in _ABSENT):
+        if any(phrase in text for phrase in _ABSENT):
             return NOT_FOUND
-        if any(words in text for words in _FORBIDDEN):
-            return CANNOT
+        if any(phrase in text for phrase in _FORBIDDEN):
+            return NOT_EXECUTABLE
     return 1
 
 
-def request(given: Arguments) -> ExecRequest:
+def build_request(args: Arguments) -> ExecRequest:
     """The request to the engine, with the size of our terminal. Raises ``UsageError`` where it needs a terminal and
     there is none."""
-    tty, interactive = given.tty, given.interactive
-    if not given.words and not interactive:
+    tty, interactive = args.tty, args.interactive
+    if not args.positionals and not interactive:
         if not (os.isatty(0) and os.isatty(1)):
             raise UsageError("a shell needs a terminal; without one give a command: dnet-tui exec NAME -- COMMAND")
         tty = interactive = True
     if tty and interactive and not os.isatty(0):
         raise UsageError("-t needs a terminal as stdin; omit it with a pipe or file")
-    env = tuple(_env(word) for word in given.env)
+    env = tuple(_env(word) for word in args.env)
     if tty and not any(word.startswith("TERM=") for word in env):
         env = (*env, "TERM=xterm-256color")
     return ExecRequest(
-        command=given.words,
+        command=args.positionals,
         tty=tty,
         stdin=interactive,
-        user=given.user,
-        workdir=given.workdir,
+        user=args.user,
+        workdir=args.workdir,
         env=env,
-        privileged=given.privileged,
+        privileged=args.privileged,
         size=window(1 if os.isatty(1) else 0),
     )
 
 
-def _env(word: str) -> str:
+def _env(variable: str) -> str:
     """Gives a bare ``NAME`` the local value, as docker exec does; without one the variable is removed there."""
-    if word.startswith("="):
-        raise UsageError(f"-e takes NAME=VALUE, not {word}")
-    return word if "=" in word or word not in os.environ else f"{word}={os.environ[word]}"
+    if variable.startswith("="):
+        raise UsageError(f"-e takes NAME=VALUE, not {variable}")
+    return variable if "=" in variable or variable not in os.environ else f"{variable}={os.environ[variable]}"
 
 
-async def run(cluster: Cluster, given: Arguments, tools_image: str = "") -> int:
+async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
     """Runs the command; its exit code. ``tools_image`` is for ``--tools``, where the node has it. Raises ``UsageError``
     and ``BackendError``."""
-    wanted = request(given)
+    exec_request = build_request(args)
     with ClusterWatch(cluster) as watch:
-        finder = Finder(cluster, watch, given.timeout)
-        container = await finder.one(given.target, given.node)
+        finder = Finder(cluster, watch, args.timeout)
+        container = await finder.find_one(args.target, args.node)
         name = _title(finder, container)
     try:
-        if given.tools:
+        if args.tools:
             from backends.inside.tools import has_image
-            from tui.headless.entering import entered
+            from tui.headless.probes import start_probes
 
-            found = tools_image and await has_image(cluster, container.node_id, tools_image)
-            if not found and (await entered(cluster, (container.node_id,)))[0].way is None:
+            image_present = tools_image and await has_image(cluster, container.node_id, tools_image)
+            if not image_present and (await start_probes(cluster, (container.node_id,)))[0].method is None:
                 return 1
-            wanted = replace(wanted, tools=tools_image if found else "")
-        session = await cluster.exec(container.key, wanted)
+            exec_request = replace(exec_request, tools=tools_image if image_present else "")
+        session = await cluster.exec(container.key, exec_request)
     except BackendError as error:
-        plain.complain(error)
-        return refused(error)
+        plain.print_error(error)
+        return exit_code_for(error)
     try:
-        return await _attend(session, wanted, name)
+        return await _attach(session, exec_request, name)
     finally:
         await session.close()
 
@@ -121,25 +121,25 @@ def _title(finder: Finder, container: Container) -> str:
     return finder.name(container) + (f" on {node}" if node else "")
 
 
-async def _attend(session: ExecSession, wanted: ExecRequest, name: str) -> int:
-    if wanted.tty and wanted.stdin:
+async def _attach(session: ExecSession, exec_request: ExecRequest, name: str) -> int:
+    if exec_request.tty and exec_request.stdin:
         ending = await hand_over(session)
         if ending.problem:
             raise Disconnected(f"The connection to {name} was lost: {ending.problem}")
-        if ending.left:
-            plain.say(f"left {' '.join(session.command)} in {name}")
+        if ending.detached:
+            plain.print_message(f"left {' '.join(session.command)} in {name}")
             return HUNG_UP
-        return await _code(session, name)
+        return await _exit_code(session, name)
     try:
-        await _pass_on(session, wanted.stdin)
-        return await _code(session, name)
+        await _pump(session, exec_request.stdin)
+        return await _exit_code(session, name)
     except asyncio.CancelledError:
         # Engines send no signal when a connection without a terminal ends.
-        plain.say(f"{name}: interrupted; {' '.join(session.command)} may still be running there")
+        plain.print_message(f"{name}: interrupted; {' '.join(session.command)} may still be running there")
         raise
 
 
-async def _code(session: ExecSession, name: str) -> int:
+async def _exit_code(session: ExecSession, name: str) -> int:
     """Its exit code. Output that ends without one is a connection that was lost."""
     try:
         return await session.wait()
@@ -150,8 +150,8 @@ async def _code(session: ExecSession, name: str) -> int:
         ) from error
 
 
-async def _pass_on(session: ExecSession, with_input: bool) -> None:
-    outlets = {"stdout": Outlet(1), "stderr": Outlet(2)}
+async def _pump(session: ExecSession, with_input: bool) -> None:
+    outlets = {"stdout": ThreadedWriter(1), "stderr": ThreadedWriter(2)}
     feeding = asyncio.create_task(_feed(session)) if with_input else None
     try:
         while True:
@@ -169,7 +169,7 @@ async def _pass_on(session: ExecSession, with_input: bool) -> None:
 
 
 async def _feed(session: ExecSession) -> None:
-    source = Inlet(0)
+    source = ThreadedReader(0)
     try:
         while data := await source.read():
             await session.write(data)

@@ -14,9 +14,9 @@ from backends.errors import BackendError
 from backends.model import Key
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.exec import next_bytes, refused, request
+from tui.headless.exec import build_request, exit_code_for, next_bytes
 from tui.headless.find_container import Finder
-from tui.headless.results import AT_ONCE, CAP, Result, ResultGroup, grouped, worst
+from tui.headless.results import AT_ONCE, MAX_OUTPUT, ExecResult, ResultGroup, grouped, worst
 from tui.headless.settle import ClusterWatch
 from tui.text.ago import size
 from tui.text.clean import clean
@@ -25,28 +25,30 @@ from tui.text.span import Line
 _T = TypeVar("_T")
 
 
-async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
+async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     """Runs the command in all replicas and prints what they said. Raises ``UsageError`` and ``BackendError``."""
-    wanted = replace(request(given), stdin=False, tty=False)
+    exec_request = replace(build_request(args), stdin=False, tty=False)
     with ClusterWatch(cluster) as watch:
-        finder = Finder(cluster, watch, given.timeout)
-        replicas = await finder.all(given.target, given.node)
+        finder = Finder(cluster, watch, args.timeout)
+        replicas = await finder.find_all(args.target, args.node)
         named = [(c, finder.name(c), finder.node(c)) for c in replicas.containers]
     gate = asyncio.Semaphore(AT_ONCE)
     tasks = [
-        asyncio.create_task(ask_one(cluster, c.key, Result(name, node, c.id, c.node_id), wanted, gate))
+        asyncio.create_task(run_one(cluster, c.key, ExecResult(name, node, c.id, c.node_id), exec_request, gate))
         for c, name, node in named
     ]
-    results, stopped = await gathered(tasks, [interrupted(Result(n, node, c.id, c.node_id)) for c, n, node in named])
-    tell(results, given, style)
-    plain.missing(replicas.elsewhere, given.json)
+    results, stopped = await gather_results(
+        tasks, [interrupted(ExecResult(n, node, c.id, c.node_id)) for c, n, node in named]
+    )
+    print_results(results, args, style)
+    plain.print_skipped(replicas.unreachable, args.json)
     plain.flush()
     if stopped:
         raise asyncio.CancelledError
-    return worst(results, bool(replicas.elsewhere))
+    return worst(results, bool(replicas.unreachable))
 
 
-async def gathered(tasks: Sequence[asyncio.Task[_T]], cut: Sequence[_T]) -> tuple[list[_T], bool]:
+async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
     """(all results, ``False``); where it is interrupted, those that have ended, for the others
     what stands in ``cut``, and ``True``."""
     try:
@@ -55,18 +57,20 @@ async def gathered(tasks: Sequence[asyncio.Task[_T]], cut: Sequence[_T]) -> tupl
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-        return [other if task.cancelled() else task.result() for task, other in zip(tasks, cut, strict=True)], True
+        return [
+            other if task.cancelled() else task.result() for task, other in zip(tasks, fallbacks, strict=True)
+        ], True
 
 
-def interrupted(blank: Result) -> Result:
+def interrupted(blank: ExecResult) -> ExecResult:
     """Result of a command that was not waited for."""
     return replace(blank, problem="interrupted; the command may go on", worst=130)
 
 
-def tell(results: Sequence[Result], given: Arguments, style: plain.Style) -> None:
+def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.Style) -> None:
     """Prints results: equal ones once, or each as JSON."""
     groups = grouped(results)
-    if given.json:
+    if args.json:
         for result in results:
             plain.record(_record(result, next(g.differs for g in groups if result in g.results)))
     else:
@@ -75,15 +79,17 @@ def tell(results: Sequence[Result], given: Arguments, style: plain.Style) -> Non
     plain.flush()
 
 
-async def ask_one(cluster: Cluster, key: Key, blank: Result, wanted: ExecRequest, gate: asyncio.Semaphore) -> Result:
+async def run_one(
+    cluster: Cluster, key: Key, blank: ExecResult, exec_request: ExecRequest, gate: asyncio.Semaphore
+) -> ExecResult:
     """Runs a command in one container, or a task's; ``blank`` says which, ``gate`` bounds how many run at once. What
     went wrong is part of the result."""
     async with gate:
         try:
-            session = await cluster.exec(key, wanted)
+            session = await cluster.exec(key, exec_request)
         except BackendError as error:
-            return replace(blank, problem=str(error), worst=refused(error))
-        kept = {"stdout": bytearray(), "stderr": bytearray()}
+            return replace(blank, problem=str(error), worst=exit_code_for(error))
+        output = {"stdout": bytearray(), "stderr": bytearray()}
         skipped = 0
         problem, code = "", None
         try:
@@ -91,9 +97,9 @@ async def ask_one(cluster: Cluster, key: Key, blank: Result, wanted: ExecRequest
                 stream, data = await next_bytes(session)
                 if not data:
                     break
-                room = CAP - len(kept[stream])
-                kept[stream] += data[:room]
-                skipped += max(0, len(data) - room)
+                remaining = MAX_OUTPUT - len(output[stream])
+                output[stream] += data[:remaining]
+                skipped += max(0, len(data) - remaining)
             code = await session.wait()
         except BackendError as error:
             problem = str(error)
@@ -102,15 +108,15 @@ async def ask_one(cluster: Cluster, key: Key, blank: Result, wanted: ExecRequest
     return replace(
         blank,
         code=code,
-        stdout=bytes(kept["stdout"]),
-        stderr=bytes(kept["stderr"]),
+        stdout=bytes(output["stdout"]),
+        stderr=bytes(output["stderr"]),
         skipped=skipped,
         problem=problem,
         worst=1 if code is None else code,
     )
 
 
-def _record(result: Result, differs: bool) -> dict[str, Json]:
+def _record(result: ExecResult, differs: bool) -> dict[str, Json]:
     texts: list[str] = []
     encoding = "utf-8"
     try:
@@ -133,24 +139,24 @@ def _record(result: Result, differs: bool) -> dict[str, Json]:
     }
 
 
-def _show(group: ResultGroup, most: Result, style: plain.Style) -> None:
+def _show(group: ResultGroup, reference: ExecResult, style: plain.Style) -> None:
     """Prints a group and its output; ``!`` marks lines that the first group lacks."""
     result = group.result
-    told = result.problem if result.code is None else f"exit {result.code}"
+    status = result.problem if result.code is None else f"exit {result.code}"
     if result.code is not None and result.problem:
-        told += f", {result.problem}"
+        status += f", {result.problem}"
     head: Line = (
         (", ".join(member.label for member in group.results), "bold"),
         ("  ", ""),
-        (told, "err" if result.worst else "ok"),
+        (status, "err" if result.worst else "ok"),
     )
     if group.differs:
         head = (*head, ("  differs", "warn"))
     plain.line(head, replace(style, width=0))
-    for name, data, other in (("", result.stdout, most.stdout), ("2> ", result.stderr, most.stderr)):
-        known = set(other.splitlines()) if group.differs else None
+    for name, data, other in (("", result.stdout, reference.stdout), ("2> ", result.stderr, reference.stderr)):
+        reference_lines = set(other.splitlines()) if group.differs else None
         for row in data.splitlines():
-            _row(row, "! " if known is not None and row not in known else "  ", name, style)
+            _row(row, "! " if reference_lines is not None and row not in reference_lines else "  ", name, style)
     if result.skipped:
         plain.line((("  ", ""), (f"{size(result.skipped)} more omitted", "warn")), style)
 

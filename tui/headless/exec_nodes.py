@@ -14,37 +14,39 @@ from tui.cli import UsageError
 from tui.headless import exec_all, plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import node_id
-from tui.headless.results import AT_ONCE, Result, worst
-from tui.headless.settle import ClusterWatch, Need, Unasked
+from tui.headless.results import AT_ONCE, ExecResult, worst
+from tui.headless.settle import ClusterWatch, Need, SkippedNode
 
 _NEED = Need(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
 #: Seconds that a command may run: it is waited for, as ssh would.
-_LONGEST = 7 * 86400.0
+_TIMEOUT = 7 * 86400.0
 
 
-def line_of(words: Sequence[str]) -> str:
+def line_of(argv: Sequence[str]) -> str:
     """Line for the login shell: a single word as it is, several quoted as command and arguments."""
-    return words[0] if len(words) == 1 else shlex.join(words)
+    return argv[0] if len(argv) == 1 else shlex.join(argv)
 
 
-async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
+async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     """Runs the command on all nodes, or the one that is named, and prints what they said; the exit code. Raises
     ``UsageError`` and ``BackendError``."""
     machines = cluster.nodes
     if machines is None:
         raise UsageError("--nodes needs SSH to the nodes: this is a demo, or ssh is off")
     with ClusterWatch(cluster) as watch:
-        snapshot = (await watch.settle(_NEED, given.timeout)).snapshot
-    nodes = _chosen(snapshot, given.node)
+        snapshot = (await watch.settle(_NEED, args.timeout)).snapshot
+    nodes = _chosen(snapshot, args.node)
     gate = asyncio.Semaphore(AT_ONCE)
-    line = line_of(given.words)
-    tasks = [asyncio.create_task(_one(machines, node, line, gate)) for node in nodes]
-    cut: list[Result | Unasked] = [exec_all.interrupted(Result(node.name, "", "", node.id)) for node in nodes]
-    found, stopped = await exec_all.gathered(tasks, cut)
-    results = [one for one in found if isinstance(one, Result)]
-    missing = [one for one in found if isinstance(one, Unasked)]
-    exec_all.tell(results, given, style)
-    plain.missing(missing, given.json)
+    line = line_of(args.positionals)
+    tasks = [asyncio.create_task(_run_on_node(machines, node, line, gate)) for node in nodes]
+    fallbacks: list[ExecResult | SkippedNode] = [
+        exec_all.interrupted(ExecResult(node.name, "", "", node.id)) for node in nodes
+    ]
+    outcomes, stopped = await exec_all.gather_results(tasks, fallbacks)
+    results = [one for one in outcomes if isinstance(one, ExecResult)]
+    missing = [one for one in outcomes if isinstance(one, SkippedNode)]
+    exec_all.print_results(results, args, style)
+    plain.print_skipped(missing, args.json)
     plain.flush()
     if stopped:
         raise asyncio.CancelledError
@@ -57,13 +59,13 @@ def _chosen(snapshot: Snapshot, name: str) -> list[Node]:
     return [node for node in nodes if node.id == only] if only else nodes
 
 
-async def _one(machines: Nodes, node: Node, line: str, gate: asyncio.Semaphore) -> Result | Unasked:
+async def _run_on_node(machines: Nodes, node: Node, line: str, gate: asyncio.Semaphore) -> ExecResult | SkippedNode:
     async with gate:
         try:
-            done = await machines.run(node.id, line, limit=_LONGEST)
+            done = await machines.run(node.id, line, limit=_TIMEOUT)
         except BackendError as error:
-            return Unasked(node.name, node.id, str(error).removeprefix(f"{node.name}: "), error.hint)
-    blank = Result(node.name, "", "", node.id, stdout=done.stdout, stderr=done.stderr, skipped=done.skipped)
+            return SkippedNode(node.name, node.id, str(error).removeprefix(f"{node.name}: "), error.hint)
+    blank = ExecResult(node.name, "", "", node.id, stdout=done.stdout, stderr=done.stderr, skipped=done.skipped)
     if done.status < 0:
         return replace(blank, problem="a signal ended it", worst=1)
     return replace(blank, code=done.status, worst=done.status)

@@ -11,19 +11,19 @@ from backends.errors import BackendError, NotFound
 from backends.model import Container, Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.actions.objects import all_of, called, find, is_here, name_of, shown_as
+from tui.actions.objects import all_of, containers_shown_as, find, is_connected, keys_named, name_of
 from tui.actions.shell import container_for
 from tui.cli import UsageError
 from tui.details.container import container_name
-from tui.headless.settle import ClusterWatch, Need, Unasked, unasked
+from tui.headless.settle import ClusterWatch, Need, SkippedNode, skipped_nodes
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
-_NEAR = Need(_KINDS, frozenset({Kind.CONTAINER}))
-_FAR = replace(_NEAR, everywhere=True)
+_PRIMARY_ONLY = Need(_KINDS, frozenset({Kind.CONTAINER}))
+_ALL_NODES = replace(_PRIMARY_ONLY, everywhere=True)
 _ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
 #: Minimum length of an ID prefix, as on the screen.
-_SHORTEST_ID = 4
-_MOST = 6
+_MIN_ID_LENGTH = 4
+_MAX_LISTED = 6
 _T = TypeVar("_T", Container, Task)
 
 
@@ -32,7 +32,7 @@ class Replicas:
     """Containers to run a command in, and replicas that cannot be reached."""
 
     containers: tuple[Container, ...]
-    elsewhere: tuple[Unasked, ...] = ()
+    unreachable: tuple[SkippedNode, ...] = ()
     """``node`` is the node, ``reason`` begins with the task."""
 
 
@@ -42,34 +42,38 @@ class Finder:
     def __init__(self, cluster: Cluster, watch: ClusterWatch, timeout: float) -> None:
         self._cluster, self._watch, self._timeout = cluster, watch, timeout
 
-    async def one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
+    async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
         """The container that is meant; a ``stopped`` one only where it is called by its own name. Raises ``UsageError``
         where several are, ``BackendError`` where none is."""
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
             return snapshot.containers[key.id]
-        found = container_for(snapshot, key, needs)
-        if isinstance(found, str) and key.kind is Kind.SERVICE:
+        result = container_for(snapshot, key, needs)
+        if isinstance(result, str) and key.kind is Kind.SERVICE:
             # Only its tasks tell where else it runs.
             snapshot = await self._with_tasks(key, node)
-            found = container_for(snapshot, key, needs)
-        if isinstance(found, str):
-            raise _refused(found)
-        return found
+            result = container_for(snapshot, key, needs)
+        if isinstance(result, str):
+            raise _refused(result)
+        return result
 
-    async def all(self, name: str, node: str) -> Replicas:
+    async def find_all(self, name: str, node: str) -> Replicas:
         """All running replicas of a service. Raises as ``one``, and where the name is not a service's."""
         key, _ = await self._key(name, node, (Kind.SERVICE,))
         snapshot = await self._with_tasks(key, node)
-        known = relations(snapshot)
-        here = [c for c in known.containers_of(key.id) if c.state == "running" and is_here(snapshot, c.node_id)]
-        held = {c.task_id for c in here}
+        related = relations(snapshot)
+        reachable = [
+            c for c in related.containers_of(key.id) if c.state == "running" and is_connected(snapshot, c.node_id)
+        ]
+        held = {c.task_id for c in reachable}
         # On a node that is down, tasks that were replaced are "running" for as long as it is away.
-        running = [t for t in known.tasks_of(key.id) if t.state == "running" and t.id not in held]
-        elsewhere = tuple(_away(snapshot, t) for t in running if t.desired_state not in ("shutdown", "remove"))
-        if not here and not elsewhere:
+        running = [t for t in related.tasks_of(key.id) if t.state == "running" and t.id not in held]
+        unreachable = tuple(
+            _unreachable_replica(snapshot, t) for t in running if t.desired_state not in ("shutdown", "remove")
+        )
+        if not reachable and not unreachable:
             raise _refused(f"no replica of {name} runs" + (f" on {node}" if node else ""))
-        return Replicas(tuple(sorted(here, key=lambda c: (container_name(c, snapshot), c.id))), elsewhere)
+        return Replicas(tuple(sorted(reachable, key=lambda c: (container_name(c, snapshot), c.id))), unreachable)
 
     def name(self, container: Container) -> str:
         """``web.2``: as short as people say it."""
@@ -80,43 +84,45 @@ class Finder:
         return self._cluster.snapshot.node_name(container.node_id) if container.node_id else ""
 
     async def _key(self, name: str, node: str, kinds: tuple[Kind, ...] = _ORDER) -> tuple[Key, Snapshot]:
-        snapshot = (await self._watch.settle(_NEAR, self._timeout)).snapshot
-        narrow, found = _look(snapshot, name, node, kinds)
-        missing: tuple[Unasked, ...] = ()
-        if not _unique(narrow, found):
+        snapshot = (await self._watch.settle(_PRIMARY_ONLY, self._timeout)).snapshot
+        narrow, keys = _lookup(snapshot, name, node, kinds)
+        missing: tuple[SkippedNode, ...] = ()
+        if not _unique(narrow, keys):
             # Only now other nodes are waited for: one that hangs costs nothing where a name is the swarm's own.
-            answer = await self._watch.settle(replace(_FAR, only=node_id(snapshot, node)), self._timeout)
-            snapshot, missing = answer.snapshot, answer.unasked
-            narrow, found = _look(snapshot, name, node, kinds)
-        if not found and Kind.TASK in kinds and snapshot.is_manager and not snapshot.manager_problem:
+            result = await self._watch.settle(replace(_ALL_NODES, only=node_id(snapshot, node)), self._timeout)
+            snapshot, missing = result.snapshot, result.skipped
+            narrow, keys = _lookup(snapshot, name, node, kinds)
+        if not keys and Kind.TASK in kinds and snapshot.is_manager and not snapshot.manager_problem:
             self._cluster.watch(Interest(kinds=_KINDS | {Kind.TASK}))
-            need = replace(_NEAR, kinds=_KINDS | {Kind.TASK})
+            need = replace(_PRIMARY_ONLY, kinds=_KINDS | {Kind.TASK})
             snapshot = (await self._watch.settle(need, self._timeout)).snapshot
-            narrow, found = _look(snapshot, name, node, kinds)
-        return named(narrow, name, kinds, missing, node), narrow
+            narrow, keys = _lookup(snapshot, name, node, kinds)
+        return resolve_name(narrow, name, kinds, missing, node), narrow
 
     async def _with_tasks(self, key: Key, node: str) -> Snapshot:
         snapshot = self._cluster.snapshot
         if snapshot.is_manager and not snapshot.manager_problem:
             services = frozenset({key.id})
             self._cluster.watch(Interest(kinds=_KINDS, services=services))
-            snapshot = (await self._watch.settle(self._far(snapshot, node, services), self._timeout)).snapshot
+            snapshot = (
+                await self._watch.settle(self._all_nodes_need(snapshot, node, services), self._timeout)
+            ).snapshot
         return on_node(snapshot, node)
 
-    def _far(self, snapshot: Snapshot, node: str, services: frozenset[str]) -> Need:
-        return replace(_FAR, only=node_id(snapshot, node), services=services)
+    def _all_nodes_need(self, snapshot: Snapshot, node: str, services: frozenset[str]) -> Need:
+        return replace(_ALL_NODES, only=node_id(snapshot, node), services=services)
 
 
-def _look(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -> tuple[Snapshot, list[Key]]:
+def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -> tuple[Snapshot, list[Key]]:
     narrow = on_node(snapshot, node)
     return narrow, matches(narrow, name, kinds)
 
 
-def _unique(snapshot: Snapshot, found: list[Key]) -> bool:
+def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
     """True if no other node can have an object of that name."""
-    if len(found) != 1:
+    if len(keys) != 1:
         return False
-    container = snapshot.containers.get(found[0].id)
+    container = snapshot.containers.get(keys[0].id)
     return container is None or bool(container.task_id)
 
 
@@ -124,33 +130,33 @@ def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> 
     """All that a name, an ID or the head of an ID can mean; kinds that come first outrank the others, and names
     outrank IDs. Pure."""
     for kind in kinds:
-        exact = called(snapshot, name, kind)
+        exact = keys_named(snapshot, name, kind)
         if not exact and kind is Kind.CONTAINER:
             # A task is called by what its container is called, as far as that is listed.
-            exact = shown_as(snapshot, name)
+            exact = containers_shown_as(snapshot, name)
         if not exact:
             exact = [Key(kind, name)] if name in all_of(snapshot, kind) else []
         if exact:
             return exact
-    if len(name) < _SHORTEST_ID:
+    if len(name) < _MIN_ID_LENGTH:
         return []
     return [Key(kind, id) for kind in kinds for id in all_of(snapshot, kind) if id.startswith(name)]
 
 
-def named(
-    snapshot: Snapshot, name: str, kinds: tuple[Kind, ...], missing: Sequence[Unasked] = (), node: str = ""
+def resolve_name(
+    snapshot: Snapshot, name: str, kinds: tuple[Kind, ...], missing: Sequence[SkippedNode] = (), node: str = ""
 ) -> Key:
     """The one object that a name means. Raises ``UsageError``, and ``NotFound`` with where it may be all the same: on
     nodes that are ``missing``, or others than ``node``."""
-    found = matches(snapshot, name, kinds)
-    if len(found) > 1:
-        raise UsageError(several(snapshot, name, found))
-    if not found:
+    keys = matches(snapshot, name, kinds)
+    if len(keys) > 1:
+        raise UsageError(ambiguity_message(snapshot, name, keys))
+    if not keys:
         nodes = [one.node for one in missing if one.node]
         hint = f"{listing(nodes)} could not be asked." if nodes else snapshot.manager_problem
         hint = f"Only {node} was searched." if node else hint
         raise NotFound(str(find(snapshot, name, kinds)), status=404, hint=hint)
-    return found[0]
+    return keys[0]
 
 
 def on_node(snapshot: Snapshot, node: str) -> Snapshot:
@@ -159,7 +165,9 @@ def on_node(snapshot: Snapshot, node: str) -> Snapshot:
     id = node_id(snapshot, node)
     if not id:
         return snapshot
-    return replace(snapshot, containers=_of(snapshot.containers, id), tasks=_of(snapshot.tasks, id))
+    return replace(
+        snapshot, containers=_filter_by_node(snapshot.containers, id), tasks=_filter_by_node(snapshot.tasks, id)
+    )
 
 
 def node_id(snapshot: Snapshot, node: str) -> str:
@@ -167,47 +175,53 @@ def node_id(snapshot: Snapshot, node: str) -> str:
     ``UsageError`` and ``NotFound``."""
     if not node or (snapshot.engine and not snapshot.nodes and node in ("self", snapshot.engine.name)):
         return ""
-    found = [n for n in snapshot.nodes.values() if node in (n.name, n.id)]
-    if not found and node == "self":
-        found = [n for n in snapshot.nodes.values() if n.id == snapshot.node_id]
-    if not found and len(node) >= _SHORTEST_ID:
-        found = [n for n in snapshot.nodes.values() if n.id.startswith(node)]
-    if len(found) > 1:
-        raise UsageError(f"{len(found)} nodes are called {node}; give the ID: {', '.join(n.id for n in found[:_MOST])}")
-    if not found:
+    candidates = [n for n in snapshot.nodes.values() if node in (n.name, n.id)]
+    if not candidates and node == "self":
+        candidates = [n for n in snapshot.nodes.values() if n.id == snapshot.node_id]
+    if not candidates and len(node) >= _MIN_ID_LENGTH:
+        candidates = [n for n in snapshot.nodes.values() if n.id.startswith(node)]
+    if len(candidates) > 1:
+        raise UsageError(
+            f"{len(candidates)} nodes are called {node}; give the ID: {', '.join(n.id for n in candidates[:_MAX_LISTED])}"
+        )
+    if not candidates:
         raise NotFound(str(find(snapshot, node, (Kind.NODE,))), status=404, hint=snapshot.manager_problem)
-    return found[0].id
+    return candidates[0].id
 
 
-def _of(things: Mapping[str, _T], node_id: str) -> dict[str, _T]:
-    return {id: thing for id, thing in things.items() if thing.node_id == node_id}
+def _filter_by_node(objects: Mapping[str, _T], node_id: str) -> dict[str, _T]:
+    return {id: obj for id, obj in objects.items() if obj.node_id == node_id}
 
 
-def several(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
+def ambiguity_message(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
     """Error for an ambiguous name: lists the objects and how to tell them apart."""
     rows = []
-    for key in keys[:_MOST]:
-        place = snapshot.node_name(held) if (held := _node_id(snapshot, key)) else ""
-        rows.append(f"{key.kind.value} {name_of(snapshot, key)} {key.id[:12]}" + (f" on {place}" if place else ""))
-    more = f" and {len(keys) - _MOST} more" if len(keys) > _MOST else ""
+    for key in keys[:_MAX_LISTED]:
+        node_name = snapshot.node_name(held) if (held := _node_id(snapshot, key)) else ""
+        rows.append(
+            f"{key.kind.value} {name_of(snapshot, key)} {key.id[:12]}" + (f" on {node_name}" if node_name else "")
+        )
+    more = f" and {len(keys) - _MAX_LISTED} more" if len(keys) > _MAX_LISTED else ""
     nodes = {_node_id(snapshot, key) for key in keys}
     help = "give the ID, or --node" if len(nodes) == len(keys) else "give the ID"
     return f"{name} can be {', '.join(rows)}{more}; {help}"
 
 
 def _node_id(snapshot: Snapshot, key: Key) -> str:
-    found = all_of(snapshot, key.kind).get(key.id)
-    return str(getattr(found, "node_id", ""))
+    obj = all_of(snapshot, key.kind).get(key.id)
+    return str(getattr(obj, "node_id", ""))
 
 
-def _away(snapshot: Snapshot, task: Task) -> Unasked:
+def _unreachable_replica(snapshot: Snapshot, task: Task) -> SkippedNode:
     node = snapshot.node_name(task.node_id)
-    known = {u.node_id: u for u in unasked(snapshot, _FAR)}
-    why = known.get(task.node_id)
+    by_node = {u.node_id: u for u in skipped_nodes(snapshot, _ALL_NODES)}
+    why = by_node.get(task.node_id)
     name = relations(snapshot).task_name(task)
-    return Unasked(node, task.node_id, f"{name} runs there; {why.reason if why else 'its container is not listed yet'}")
+    return SkippedNode(
+        node, task.node_id, f"{name} runs there; {why.reason if why else 'its container is not listed yet'}"
+    )
 
 
-def _refused(sentence: str) -> BackendError:
+def _refused(message: str) -> BackendError:
     # Not capitalised: it may begin with a name.
-    return BackendError(f"{sentence}.")
+    return BackendError(f"{message}.")

@@ -6,15 +6,15 @@ import time
 
 from backends.api import Cluster, Interest
 from backends.model import Kind
-from backends.state.load import read_nodes
+from backends.state.load import monitored_nodes
 from backends.traffic.flow import Traffic
 from tui.cli import UsageError
 from tui.details.traffic import service_of, sides_of
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
-from tui.headless.find_container import named
-from tui.headless.settle import ClusterWatch, Need, Unasked
+from tui.headless.find_container import resolve_name
+from tui.headless.settle import ClusterWatch, Need, SkippedNode
 from tui.tables.spec import Record
 
 _NEED = Need(
@@ -23,22 +23,26 @@ _NEED = Need(
     everywhere=True,
 )
 #: Seconds to wait for the names of outside addresses.
-_NAMES = 2.0
-_NAMED = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
+_DNS_TIMEOUT = 2.0
+_NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 
 
-async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
+async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     """Prints a row per pair, the most connections first; the exit code. Raises ``BackendError`` and ``UsageError``."""
-    if len(given.words) > 1:
-        raise UsageError(f"flows takes one name, not {' and '.join(given.words)}")
+    if len(args.positionals) > 1:
+        raise UsageError(f"flows takes one name, not {' and '.join(args.positionals)}")
     with ClusterWatch(cluster) as watch:
-        answer = await watch.settle(_NEED, given.timeout)
-        key = named(answer.snapshot, given.words[0], _NAMED, answer.unasked) if given.words else None
-        networks = frozenset(one.id for one in answer.snapshot.networks.values() if one.is_swarm)
+        result = await watch.settle(_NEED, args.timeout)
+        key = (
+            resolve_name(result.snapshot, args.positionals[0], _NAME_KINDS, result.skipped)
+            if args.positionals
+            else None
+        )
+        networks = frozenset(one.id for one in result.snapshot.networks.values() if one.is_swarm)
         cluster.watch(Interest(kinds=_NEED.kinds, networks=networks, traffic=True))
         # Replicas are told apart where one is meant.
-        tasks = given.tasks or (key is not None and key.kind is not Kind.SERVICE)
-        traffic = await _read(cluster, watch, given.timeout, tasks=tasks)
+        tasks = args.tasks or (key is not None and key.kind is not Kind.SERVICE)
+        traffic = await _read(cluster, watch, args.timeout, tasks=tasks)
     snapshot = cluster.snapshot
     own = sides_of(key, snapshot) if key else ()
     records: list[Record] = [
@@ -54,27 +58,29 @@ async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
         for flow in traffic.flows
         if not own or any(one.key in own or service_of(one.key, snapshot) in own for one in (flow.caller, flow.called))
     ]
-    write(records, "from to port connections via network", given, style)
-    if traffic.untold:
-        plain.say(f"{traffic.untold} more connections are not listed: it cannot be told whose they were.")
-    missing = [Unasked(snapshot.node_name(id), id, reason) for id, reason in traffic.missing]
+    write(records, "from to port connections via network", args, style)
+    if traffic.unattributed:
+        plain.print_message(
+            f"{traffic.unattributed} more connections are not listed: it cannot be told whose they were."
+        )
+    missing = [SkippedNode(snapshot.node_name(id), id, reason) for id, reason in traffic.missing]
     missing.sort(key=lambda one: one.node)
-    missing += [one for one in answer.unasked if not one.node]  # a worker does not know the others
-    plain.missing(missing, given.json)
+    missing += [one for one in result.skipped if not one.node]  # a worker does not know the others
+    plain.print_skipped(missing, args.json)
     return 3 if missing else 0
 
 
 async def _read(cluster: Cluster, watch: ClusterWatch, limit: float, *, tasks: bool) -> Traffic:
     """Waits until all nodes that can be read were, or for so many seconds; a moment longer for names of addresses."""
-    end = time.monotonic() + limit
+    deadline = time.monotonic() + limit
     while True:
-        snapshot, left = cluster.snapshot, end - time.monotonic()
-        late = any(map(cluster.traffic.awaits, read_nodes(snapshot)))
+        snapshot, left = cluster.snapshot, deadline - time.monotonic()
+        late = any(map(cluster.traffic.awaits, monitored_nodes(snapshot)))
         if not late or left <= 0 or not await watch.change(left):
             break
-    end = min(end, time.monotonic() + _NAMES)
+    deadline = min(deadline, time.monotonic() + _DNS_TIMEOUT)
     while True:
         traffic = cluster.traffic.traffic(cluster.snapshot, time.time(), tasks=tasks)
-        left = end - time.monotonic()
+        left = deadline - time.monotonic()
         if cluster.traffic.names is None or cluster.traffic.names.complete or left <= 0 or not await watch.change(left):
             return traffic

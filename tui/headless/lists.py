@@ -18,13 +18,13 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.settle import ClusterWatch, Need
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.containers import CONTAINERS
 from tui.tables.networks import NETWORKS
 from tui.tables.nodes import NODES
 from tui.tables.ranking import ranker
 from tui.tables.services import SERVICES
-from tui.tables.spec import Moment, Record, TableSpec
+from tui.tables.spec import Record, RenderContext, TableSpec
 from tui.tables.stacks import STACKS
 from tui.tables.storage import CONFIGS, IMAGES, SECRETS, VOLUMES
 from tui.tables.tasks import TASKS
@@ -83,68 +83,68 @@ LISTS: dict[str, ListCommand] = {
 def filter_of(text: str, table: TableSpec[Any]) -> Filter:
     """The filter that a text means. Raises ``UsageError`` where a part of it cannot be read: the screen shows how it
     was taken, a script would not."""
-    found = compile_filter(text, table)
-    if found.error:
-        raise UsageError(found.error)
-    return found
+    compiled = compile_filter(text, table)
+    if compiled.error:
+        raise UsageError(compiled.error)
+    return compiled
 
 
-def record_of(table: TableSpec[Any], row: Any, moment: Moment) -> Record:
+def record_of(table: TableSpec[Any], row: Any, ctx: RenderContext) -> Record:
     """The JSON of a row."""
     assert table.record is not None, table.id
-    return table.record(row, moment)
+    return table.record(row, ctx)
 
 
-def ordered(table: TableSpec[Any], rows: Iterable[Any], moment: Moment) -> list[Record]:
+def ordered(table: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> list[Record]:
     """The JSON of rows, in the list's own order."""
     rank = ranker(table, "", False)
-    return [record_of(table, row, moment) for row in sorted(rows, key=lambda row: rank(table.key(row), row, moment))]
+    return [record_of(table, row, ctx) for row in sorted(rows, key=lambda row: rank(table.key(row), row, ctx))]
 
 
-async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
+async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     """Waits for the list and prints it; the exit code. Raises ``BackendError`` and ``UsageError``."""
-    wanted = LISTS[given.command]
-    filter = filter_of(given.filter, wanted.table)  # errors in it are reported before anything is asked
-    table = wanted.table
+    command = LISTS[args.command]
+    filter = filter_of(args.filter, command.table)  # errors in it are reported before anything is asked
+    table = command.table
     loads = table.measures.keys() & CONTAINERS.measures.keys() | {column.id for column in table.columns if column.group}
-    if compared := sorted(filter.figures & loads):
-        raise UsageError(f"{given.command} does not measure {listing(compared)}; dnet-tui top does, for containers")
-    need = wanted.need
-    if filter.figures:
+    if compared := sorted(filter.metrics & loads):
+        raise UsageError(f"{args.command} does not measure {listing(compared)}; dnet-tui top does, for containers")
+    need = command.need
+    if filter.metrics:
         # What is counted is more than what is listed.
-        need = replace(need, kinds=need.kinds | wanted.table.depends)
-        cluster.watch(Interest(kinds=wanted.watched | need.kinds))
+        need = replace(need, kinds=need.kinds | command.table.depends)
+        cluster.watch(Interest(kinds=command.watched | need.kinds))
     with ClusterWatch(cluster) as watch:
-        answer = await watch.settle(need, given.timeout)
-        shows_health = given.command in ("services", "stacks")
-        if shows_health and 0 < sum(service.running for service in answer.snapshot.services.values()) <= _FEW_TASKS:
+        result = await watch.settle(need, args.timeout)
+        shows_health = args.command in ("services", "stacks")
+        if shows_health and 0 < sum(service.running for service in result.snapshot.services.values()) <= _FEW_TASKS:
             # A replica in a restart loop is counted as running for part of the time.
             need = replace(need, kinds=need.kinds | {Kind.TASK})
             cluster.watch(Interest(kinds=need.kinds))
-            answer = await watch.settle(need, given.timeout)
-        elif shows_health and (short := _short(answer.snapshot)):
+            result = await watch.settle(need, args.timeout)
+        elif shows_health and (short := _degraded_services(result.snapshot)):
             # Only their tasks tell why replicas are missing.
             cluster.watch(Interest(kinds=need.kinds, services=short))
-            answer = await watch.settle(replace(need, services=short), given.timeout)
-    moment = Moment(answer.snapshot, time.time(), reach=_reach(cluster, answer.snapshot))
-    every = given.all or _STATES.search(given.filter) is not None
+            result = await watch.settle(replace(need, services=short), args.timeout)
+    ctx = RenderContext(result.snapshot, time.time(), reach=_reach(cluster, result.snapshot))
+    every = args.all or _STATES.search(args.filter) is not None
     rows = [
         row
-        for row in wanted.table.rows(moment.snapshot, Place(wanted.table.id))
-        if (every or wanted.current(row)) and (not filter or filter.predicate(row, moment))
+        for row in command.table.rows(ctx.snapshot, Location(command.table.id))
+        if (every or command.current(row)) and (not filter or filter.predicate(row, ctx))
     ]
-    write(ordered(wanted.table, rows, moment), wanted.table.printed, given, style, moment.now)
-    plain.missing(answer.unasked, given.json)
-    return 3 if answer.unasked else 0
+    write(ordered(command.table, rows, ctx), command.table.printed, args, style, ctx.now)
+    plain.print_skipped(result.skipped, args.json)
+    return 3 if result.skipped else 0
 
 
 def _reach(cluster: Cluster, snapshot: Snapshot) -> dict[str, Reach]:
     nodes = cluster.nodes
-    found = {id: nodes.reach(id) for id in snapshot.nodes} if nodes is not None else {}
-    return {id: reach for id, reach in found.items() if reach is not None}
+    by_node = {id: nodes.reach(id) for id in snapshot.nodes} if nodes is not None else {}
+    return {id: reach for id, reach in by_node.items() if reach is not None}
 
 
-def _short(snapshot: Snapshot) -> frozenset[str]:
+def _degraded_services(snapshot: Snapshot) -> frozenset[str]:
     """Services with fewer running replicas than they should have."""
     services, nodes = snapshot.services.values(), snapshot.nodes
     return frozenset(s.id for s in services if not s.has_counts or s.running < wanted_tasks(s, nodes, None))

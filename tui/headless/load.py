@@ -9,7 +9,7 @@ from functools import partial
 
 from backends.api import Cluster, Interest
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
-from backends.state.load import read_nodes
+from backends.state.load import monitored_nodes
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.actions.objects import get
@@ -18,11 +18,11 @@ from tui.details.load import HIDDEN
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
-from tui.headless.find_container import named, node_id, on_node
+from tui.headless.find_container import node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
-from tui.headless.settle import ClusterWatch, Need, Unasked
-from tui.places import Place
-from tui.tables.spec import Moment
+from tui.headless.settle import ClusterWatch, Need, SkippedNode
+from tui.locations import Location
+from tui.tables.spec import RenderContext
 from tui.tables.top import TOP
 
 _NEED = Need(
@@ -32,65 +32,67 @@ _NEED = Need(
 _PAUSE = 1.0
 
 
-async def run(cluster: Cluster, given: Arguments, style: plain.Style) -> int:
+async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     """Prints the load of all running containers, the busiest first, or of those that were named; the exit code."""
-    filter = filter_of(given.filter, TOP)
-    if given.command == "stats" and not given.words:
+    filter = filter_of(args.filter, TOP)
+    if args.command == "stats" and not args.positionals:
         raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
     with ClusterWatch(cluster) as watch:
-        answer = await watch.settle(_NEED, given.timeout)
+        result = await watch.settle(_NEED, args.timeout)
         cluster.watch(Interest(kinds=_NEED.kinds, load=True, all_load=True))
-        seen, missing = 0.0, answer.unasked
-        said: tuple[Unasked, ...] | None = None
+        seen, missing = 0.0, result.skipped
+        reported: tuple[SkippedNode, ...] | None = None
         while True:
             # Replicas are replaced meanwhile.
-            named = _named(cluster.snapshot, given, missing) if given.words else None
-            late = await measured(cluster, watch, given.timeout, seen, named)
-            moment = Moment(cluster.snapshot, time.time())
+            named = _resolve_targets(cluster.snapshot, args, missing) if args.positionals else None
+            late = await wait_for_metrics(cluster, watch, args.timeout, seen, named)
+            ctx = RenderContext(cluster.snapshot, time.time())
             rows = [
                 row
-                for row in TOP.rows(moment.snapshot, Place("top"))
-                if (named is None or row.key in named) and filter.predicate(row, moment)
+                for row in TOP.rows(ctx.snapshot, Location("top"))
+                if (named is None or row.key in named) and filter.predicate(row, ctx)
             ]
-            write(ordered(TOP, rows, moment), TOP.printed, given, style, moment.now)
+            write(ordered(TOP, rows, ctx), TOP.printed, args, style, ctx.now)
             if not seen:
-                loads = moment.snapshot.load
-                hidden = {moment.snapshot.node_name(id) for row in rows if loads[id := row.container.node_id].hidden}
+                loads = ctx.snapshot.load
+                hidden = {ctx.snapshot.node_name(id) for row in rows if loads[id := row.container.node_id].hidden}
                 if hidden:
-                    plain.say(f"Network figures are hidden on {listing(sorted(hidden))}: {HIDDEN}.")
-            if said != (said := (*missing, *late)):
-                plain.missing(said, given.json)
-            if not given.follow:
-                return 3 if said else 0
-            seen = moment.now
+                    plain.print_message(f"Network figures are hidden on {listing(sorted(hidden))}: {HIDDEN}.")
+            if reported != (reported := (*missing, *late)):
+                plain.print_skipped(reported, args.json)
+            if not args.follow:
+                return 3 if reported else 0
+            seen = ctx.now
             await asyncio.sleep(_PAUSE)
 
 
-async def measured(
+async def wait_for_metrics(
     cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
-) -> tuple[Unasked, ...]:
+) -> tuple[SkippedNode, ...]:
     """Waits until each node that is read has new figures, of ``named`` containers and tasks those that they are on;
     returns those that have none within the limit. Of engines that refuse us it was said before."""
-    end = time.monotonic() + limit
+    deadline = time.monotonic() + limit
     while True:
         snapshot = cluster.snapshot
-        there = read_nodes(snapshot)
+        node_ids = monitored_nodes(snapshot)
         if named is not None:
-            there &= {box.node_id for box in map(partial(get, snapshot), named) if isinstance(box, (Container, Task))}
-        late = [id for id in there if id not in snapshot.load or not _new(snapshot, id, seen)]
-        left = end - time.monotonic()
+            node_ids &= {
+                obj.node_id for obj in map(partial(get, snapshot), named) if isinstance(obj, (Container, Task))
+            }
+        late = [id for id in node_ids if id not in snapshot.load or not _new(snapshot, id, seen)]
+        left = deadline - time.monotonic()
         if not late or left <= 0 or not await watch.change(left):
             break
-    bad = {id: snapshot.load[id].problem for id in there - set(late) if snapshot.load[id].problem}
+    bad = {id: snapshot.load[id].problem for id in node_ids - set(late) if snapshot.load[id].problem}
     bad |= dict.fromkeys(late, f"no figures within {limit:g} s")
     refused = {id for id, link in snapshot.links.items() if link.state is LinkState.DENIED}
     longer = "--timeout SECONDS waits longer."
-    found = (
-        Unasked(snapshot.node_name(id), id, why, longer if id in late else "")
+    skipped = (
+        SkippedNode(snapshot.node_name(id), id, why, longer if id in late else "")
         for id, why in bad.items()
         if id not in refused
     )
-    return tuple(sorted(found, key=lambda one: one.node))
+    return tuple(sorted(skipped, key=lambda one: one.node))
 
 
 def _new(snapshot: Snapshot, node_id: str, seen: float) -> bool:
@@ -98,21 +100,23 @@ def _new(snapshot: Snapshot, node_id: str, seen: float) -> bool:
     return bool(node.problem) or node.at > seen
 
 
-def _named(snapshot: Snapshot, given: Arguments, missing: Sequence[Unasked]) -> Collection[Key]:
+def _resolve_targets(snapshot: Snapshot, args: Arguments, missing: Sequence[SkippedNode]) -> Collection[Key]:
     """The containers that the words mean: of a service all its replicas. Where only its task tells of one, the list
     has the task. Raises ``NotFound`` and ``UsageError``."""
-    found: set[Key] = set()
-    known = relations(snapshot)
-    place = node_id(snapshot, given.node)
-    for word in given.words:
-        key = named(on_node(snapshot, given.node), word, (Kind.CONTAINER, Kind.TASK, Kind.SERVICE), missing, given.node)
-        boxes: Collection[Container | Task | None]
+    keys: set[Key] = set()
+    related = relations(snapshot)
+    only_node = node_id(snapshot, args.node)
+    for name in args.positionals:
+        key = resolve_name(
+            on_node(snapshot, args.node), name, (Kind.CONTAINER, Kind.TASK, Kind.SERVICE), missing, args.node
+        )
+        targets: Collection[Container | Task | None]
         if key.kind is Kind.CONTAINER:
-            boxes = (snapshot.containers[key.id],)
+            targets = (snapshot.containers[key.id],)
         elif key.kind is Kind.SERVICE:
-            boxes = (*known.containers_of(key.id), *known.tasks_of(key.id))
+            targets = (*related.containers_of(key.id), *related.tasks_of(key.id))
         else:
             task = snapshot.tasks[key.id]
-            boxes = (task, known.container_of(task))
-        found |= {box.key for box in boxes if box is not None and place in ("", box.node_id)}
-    return found
+            targets = (task, related.container_of(task))
+        keys |= {target.key for target in targets if target is not None and only_node in ("", target.node_id)}
+    return keys

@@ -15,10 +15,10 @@ from collections.abc import Callable
 
 _CHUNK = 64 * 1024
 #: Chunks that may be read ahead, and bytes that may wait to be written.
-_AHEAD, _MOST = 8, 1024 * 1024
+_READ_AHEAD, _MAX_BUFFERED = 8, 1024 * 1024
 
 
-class Outlet:
+class ThreadedWriter:
     """Writes to a descriptor; ``put`` waits while it does not take more."""
 
     def __init__(self, descriptor: int) -> None:
@@ -27,9 +27,9 @@ class Outlet:
         self._waiting = 0
         """Bytes that are put and not written; only the loop's thread counts them."""
         self._finishing = False
-        self._handed = threading.Condition()
-        self._room = asyncio.Event()
-        self._room.set()
+        self._queued = threading.Condition()
+        self._has_space = asyncio.Event()
+        self._has_space.set()
         self._loop = asyncio.get_running_loop()
         self._done = asyncio.Event()
         self._failed: OSError | None = None
@@ -37,21 +37,21 @@ class Outlet:
 
     async def put(self, chunk: bytes) -> None:
         """Writes, soon. Raises ``OSError`` (``BrokenPipeError``) where an earlier chunk could not be written."""
-        await self._room.wait()
+        await self._has_space.wait()
         if self._failed is not None:
             raise self._failed
         self._waiting += len(chunk)
-        if self._waiting >= _MOST:
-            self._room.clear()
-        with self._handed:
+        if self._waiting >= _MAX_BUFFERED:
+            self._has_space.clear()
+        with self._queued:
             self._chunks.append(chunk)
-            self._handed.notify()
+            self._queued.notify()
 
     async def finish(self) -> None:
         """Waits until all is written. Raises ``OSError`` where that failed."""
-        with self._handed:
+        with self._queued:
             self._finishing = True
-            self._handed.notify()
+            self._queued.notify()
         await self._done.wait()
         if self._failed is not None:
             raise self._failed
@@ -64,14 +64,14 @@ class Outlet:
                 except OSError as error:
                     self._failed = error
             size = sum(map(len, chunks))
-            self._tell(lambda size=size: self._wrote(size))  # type: ignore[misc]
-        self._tell(self._done.set)
+            self._call_in_loop(lambda size=size: self._wrote(size))  # type: ignore[misc]
+        self._call_in_loop(self._done.set)
 
     def _next(self) -> list[bytes]:
         """All that waits: an engine's frames are small, and each would cost a change between the threads."""
-        with self._handed:
+        with self._queued:
             while not self._chunks and not self._finishing:
-                self._handed.wait()
+                self._queued.wait()
             chunks, self._chunks = self._chunks, []
             return chunks
 
@@ -85,34 +85,34 @@ class Outlet:
 
     def _wrote(self, size: int) -> None:
         self._waiting -= size
-        if self._waiting < _MOST:
-            self._room.set()
+        if self._waiting < _MAX_BUFFERED:
+            self._has_space.set()
 
-    def _tell(self, call: Callable[[], object]) -> None:
+    def _call_in_loop(self, call: Callable[[], object]) -> None:
         with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
             self._loop.call_soon_threadsafe(call)
 
 
-class Inlet:
+class ThreadedReader:
     """Reads a descriptor, a few chunks ahead."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
         self._loop = asyncio.get_running_loop()
         self._chunks: asyncio.Queue[bytes] = asyncio.Queue()
-        self._room = threading.Semaphore(_AHEAD)
+        self._free_slots = threading.Semaphore(_READ_AHEAD)
         threading.Thread(target=self._run, name=f"inlet {descriptor}", daemon=True).start()
 
     async def read(self) -> bytes:
         """The next bytes; ``b""`` at the end, which is read once."""
         data = await self._chunks.get()
-        self._room.release()
+        self._free_slots.release()
         return data
 
     def _run(self) -> None:
         data = b"-"
         while data:
-            self._room.acquire()
+            self._free_slots.acquire()
             data = self._read()
             try:
                 self._loop.call_soon_threadsafe(self._chunks.put_nowait, data)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from backends.api import Json
 from backends.errors import BackendError
 from backends.state.wording import listing
-from tui.headless.settle import Unasked
+from tui.headless.settle import SkippedNode
 from tui.text.clean import clean
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, Span, plain
@@ -20,9 +20,9 @@ from tui.text.span import Line, Span, plain
 _COLOURS = {"ok": "32", "chg": "36", "warn": "33", "err": "31", "muted": "2", "faint": "2", "bold": "1"}
 _END = "\x1b[0m"
 #: Nodes that are named in one sentence; all are in the JSON.
-_NAMED = 12
+_MAX_NAMES = 12
 #: Cells between two columns, and the most that a column is padded to.
-_GAP, _WIDEST = 3, 72
+_GAP, _MAX_COLUMN_WIDTH = 3, 72
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,13 +50,13 @@ def table(titles: Sequence[str], rows: Sequence[Sequence[Line]], style: Style, a
     """Writes a table with its titles. Columns are as wide as their widest cell, but one endless name does not push
     all others away: it stands out of its column instead. Nothing is cut; ``aligns`` has ``l`` or ``r`` a column."""
     cells = [[((title, "bold"),) for title in titles], *rows]
-    clear = [[tuple((clean(text), words) for text, words in cell) for cell in row] for row in cells]
-    sizes = [[sum(width(text) for text, _ in cell) for cell in row] for row in clear]
-    widths = [min(_WIDEST, max(column)) for column in zip(*sizes, strict=True)]
-    for row, used in zip(clear, sizes, strict=True):
+    cleaned = [[tuple((clean(text), tokens) for text, tokens in cell) for cell in row] for row in cells]
+    sizes = [[sum(width(text) for text, _ in cell) for cell in row] for row in cleaned]
+    widths = [min(_MAX_COLUMN_WIDTH, max(column)) for column in zip(*sizes, strict=True)]
+    for row, used in zip(cleaned, sizes, strict=True):
         spans: list[Span] = []
-        for number, (cell, size, room) in enumerate(zip(row, used, widths, strict=True)):
-            pad: Span = (" " * max(0, room - size), "")
+        for number, (cell, size, column_width) in enumerate(zip(row, used, widths, strict=True)):
+            pad: Span = (" " * max(0, column_width - size), "")
             right = number < len(aligns) and aligns[number] == "r"
             spans += [(" " * _GAP if number else "", ""), *((pad, *cell) if right else (*cell, pad))]
         line(tuple(spans), style)
@@ -70,8 +70,8 @@ def line(row: Line, style: Style) -> None:
         write(clean(plain(row)).rstrip() + "\n")
         return
     out = ""
-    for text, words in row:
-        codes = ";".join(_COLOURS[word] for word in words.split() if word in _COLOURS)
+    for text, tokens in row:
+        codes = ";".join(_COLOURS[word] for word in tokens.split() if word in _COLOURS)
         out += f"\x1b[{codes}m{clean(text)}{_END}" if codes and text.strip() else clean(text)
     write(out.rstrip() + "\n")
 
@@ -97,7 +97,7 @@ def flush() -> None:
     sys.stdout.flush()
 
 
-def say(text: str) -> None:
+def print_message(text: str) -> None:
     """Writes a sentence to stderr, cleaned."""
     sys.stderr.write(f"dnet-tui: {clean(text)}\n")
     sys.stderr.flush()
@@ -109,18 +109,18 @@ def note(text: str) -> None:
     sys.stderr.flush()
 
 
-def complain(error: BackendError) -> None:
+def print_error(error: BackendError) -> None:
     """Writes an error and its hint to stderr."""
-    say(f"{error} {error.hint}".strip())
+    print_message(f"{error} {error.hint}".strip())
 
 
-def missing(nodes: Sequence[Unasked], as_json: bool) -> None:
+def print_skipped(nodes: Sequence[SkippedNode], as_json: bool) -> None:
     """Lists nodes that could not be asked: on stderr, and as the last object of JSON output."""
-    same: dict[tuple[str, str], list[str]] = {}
+    by_reason: dict[tuple[str, str], list[str]] = {}
     for node in nodes:
-        same.setdefault((node.reason.rstrip("."), node.hint), []).append(node.node)
-    for (reason, hint), names in same.items():
-        who = f"{listing(names, _NAMED)} could not be asked: " if names[0] else ""
-        say(f"{who}{reason}. {hint}".rstrip())
+        by_reason.setdefault((node.reason.rstrip("."), node.hint), []).append(node.node)
+    for (reason, hint), names in by_reason.items():
+        who = f"{listing(names, _MAX_NAMES)} could not be asked: " if names[0] else ""
+        print_message(f"{who}{reason}. {hint}".rstrip())
     if as_json and nodes:
         record({"unasked": [{"node": n.node, "node_id": n.node_id, "reason": n.reason} for n in nodes]})

@@ -11,16 +11,16 @@ from dataclasses import replace
 
 from backends import folders
 from backends.api import Interest
+from backends.change.cli.environment import MAX_INPUT_BYTES, CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.cli.places import place_in_words
-from backends.change.cli.surroundings import MAX_INPUT_BYTES, Surroundings
-from backends.change.cli.usage import asked_for, usage_lines
-from backends.change.diagnostic import Severity, said
+from backends.change.cli.positions import locate_in_words
+from backends.change.cli.usage import help_target, usage_lines
+from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.line import parse_words
 from backends.change.plan import Plan
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.request import Request
-from backends.change.run.bound import named
+from backends.change.run.bound import named_objects
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Journal
 from backends.change.verbs import verb_of
@@ -30,113 +30,113 @@ from backends.redaction import redacted_text
 from backends.state.fold.inputs import LOCAL_KINDS
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.settle import ClusterWatch, ConnectedCluster, Need, answer_state
+from tui.headless.settle import ClusterWatch, ConnectedCluster, Need, settle_progress
 from tui.text.clean import clean
 
 #: Exit code of a command that is wrong or was not confirmed.
-WRONG = 2
+USAGE_ERROR = 2
 
 
-async def run(connection: ConnectedCluster, given: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs ``plan``; the exit code. Raises ``UsageError`` and ``BackendError``."""
-    if print_usage(given):
+    if print_usage(args):
         return 0
-    prepared = await prepare(connection, given, Journal(None))
+    prepared = await prepare(connection, args, Journal(None))
     if prepared is None:
-        return WRONG
+        return USAGE_ERROR
     plan = prepared[1].plan
-    if given.json:
+    if args.json:
         for warning in plan.warnings:
-            plain.say(warning)
+            plain.print_message(warning)
         plain.write(json.dumps(plan.requests, indent=2) + "\n")
     else:
         _show(plan)
     return 0
 
 
-def print_usage(given: Arguments) -> bool:
+def print_usage(args: Arguments) -> bool:
     """Prints the flags of a docker command that ends in ``--help``; true if it did."""
-    verb = asked_for(given.words)
+    verb = help_target(args.positionals)
     if verb is not None:
         plain.write("\n".join(usage_lines(verb)) + "\n")
     return verb is not None
 
 
-async def prepare(connection: ConnectedCluster, given: Arguments, journal: Journal) -> tuple[Changer, Prepared] | None:
+async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journal) -> tuple[Changer, Prepared] | None:
     """Plans a docker command; prints errors in it and returns ``None``."""
-    await _connected(connection, given.timeout)
-    around = _surroundings(connection)
-    request = _parse(given, around)
+    await _wait_for_connection(connection, args.timeout)
+    environment = _environment(connection)
+    request = _parse(args, environment)
     if request is None:
         return None
-    await _know_nodes(connection, request, given.timeout)
+    await _wait_for_target_node(connection, request, args.timeout)
     changer = Changer(connection.cluster, journal, connection.context, connection.readonly)
     try:
-        changer = await changer.at(request)
+        changer = await changer.for_request(request)
     except BadCommand as refused:
-        _wrong(refused.errors, given.words)
+        _print_errors(refused.errors, args.positionals)
         return None
-    prepared = await changer.prepare(request, around, meant=())
+    prepared = await changer.prepare(request, environment, expected=())
     if not isinstance(prepared, Prepared):
-        _wrong(prepared, given.words)
+        _print_errors(prepared, args.positionals)
         return None
     return changer, prepared
 
 
-async def _know_nodes(connection: ConnectedCluster, request: Request, limit: float) -> None:
+async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:
     """Waits until it is known which node a request is for."""
     verb, cluster = verb_of(request), connection.cluster
     with ClusterWatch(cluster) as watch:
-        near = (await watch.settle(Need(frozenset({Kind.NODE}) if request.node else frozenset()), limit)).snapshot
-        if verb.node is None or request.node or not (verb.alone or verb.node(request, near) is None):
+        snapshot = (await watch.settle(Need(frozenset({Kind.NODE}) if request.node else frozenset()), limit)).snapshot
+        if verb.node is None or request.node or not (verb.alone or verb.node(request, snapshot) is None):
             return
         # Another node may have one of the same name.
         kinds = frozenset(
-            {Kind.NODE, Kind.CONTAINER, *(kind for kind, _ in named(request)), *(verb.needs & LOCAL_KINDS)}
+            {Kind.NODE, Kind.CONTAINER, *(kind for kind, _ in named_objects(request)), *(verb.needs & LOCAL_KINDS)}
         )
         cluster.watch(Interest(kinds=kinds))
         await watch.settle(Need(kinds, everywhere=True), limit)
 
 
-def _surroundings(connection: ConnectedCluster) -> Surroundings:
-    return Surroundings(
+def _environment(connection: ConnectedCluster) -> CommandEnvironment:
+    return CommandEnvironment(
         api_version=connection.cluster.engine.api_version,
         read_input=lambda: sys.stdin.buffer.read(MAX_INPUT_BYTES),
         state="" if connection.demo else folders.state(),
     )
 
 
-def _parse(given: Arguments, around: Surroundings) -> Request | None:
-    request = parse_words(given.words, around)
+def _parse(args: Arguments, environment: CommandEnvironment) -> Request | None:
+    request = parse_words(args.positionals, environment)
     if isinstance(request, Request):
-        return replace(request, node=given.node or request.node)
-    _wrong(request, given.words)
+        return replace(request, node=args.node or request.node)
+    _print_errors(request, args.positionals)
     return None
 
 
-async def _connected(connection: ConnectedCluster, limit: float) -> None:
+async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> None:
     """Waits until the engine's API version is known; requests need nothing else."""
     cluster = connection.cluster
-    end = time.monotonic() + limit
+    deadline = time.monotonic() + limit
     with ClusterWatch(cluster) as watch:
         while not cluster.engine.api_version:
-            if (error := answer_state(cluster.snapshot, Need(frozenset())).failed) is not None:
+            if (error := settle_progress(cluster.snapshot, Need(frozenset())).failed) is not None:
                 raise error
-            if time.monotonic() > end:
+            if time.monotonic() > deadline:
                 raise TimedOut(f"The engine did not answer within {limit:g} s.", hint="--timeout SECONDS waits longer.")
             await watch.change(0.05)
 
 
-def _wrong(errors: Sequence[FlagError], words: Sequence[str]) -> int:
-    line = shlex.join(words)
-    for error in place_in_words(errors, words):
-        plain.say(f"{error.sentence.rstrip('.')}{f'; {error.instead}' if error.instead else ''}")
+def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
+    line = shlex.join(argv)
+    for error in locate_in_words(errors, argv):
+        plain.print_message(f"{error.message.rstrip('.')}{f'; {error.instead}' if error.instead else ''}")
         if error.file is not None and error.file.line <= len(error.file.text):
             plain.note(clean(f"  {error.file}"))
             _point_at(error.file.text[error.file.line - 1], error.file.column, error.file.column + 1)
         elif error.start >= 0 and "\n" not in line:
             _point_at(line, error.start, error.end)
-    return WRONG
+    return USAGE_ERROR
 
 
 def _point_at(line: str, start: int, end: int) -> None:
@@ -160,24 +160,26 @@ def _show(plan: Plan) -> None:
 def plan_rows(plan: Plan) -> list[str]:
     """A plan in words, a row each."""
     rows = list(plan.main) or [f"{plan.title}."]
-    rows += [f"  error      {said(finding)}" for finding in plan.errors]
-    rows += [f"  know       {text}" for text in plan.warned]
-    rows += [f"  note       {said(found)}" for found in plan.findings if found.severity is Severity.NOTE]
+    rows += [f"  error      {format_diagnostic(finding)}" for finding in plan.errors]
+    rows += [f"  know       {text}" for text in plan.all_warnings]
+    rows += [
+        f"  note       {format_diagnostic(finding)}" for finding in plan.findings if finding.severity is Severity.NOTE
+    ]
     for volume in lost_volumes(plan.effects):
         rows.append(f"  volume     {volume.name or 'name unknown'}  ({mounted_at(volume)}; {when_deleted(volume)})")
-    rows += [f"  changes    {value.sentence.rstrip('.')}  ({value.effect.value})" for value in plan.values]
+    rows += [f"  changes    {value.message.rstrip('.')}  ({value.effect.value})" for value in plan.values]
     for service in plan.services:
-        rows.append(f"  {service.fate:<10} {service.name}  ({service.tasks})")
+        rows.append(f"  {service.action:<10} {service.name}  ({service.tasks})")
         lost = ("", "; was changed since the last deploy")
-        rows += [f"    {value.sentence.rstrip('.')}{lost[value.by_hand]}" for value in service.values]
+        rows += [f"    {value.message.rstrip('.')}{lost[value.manually_changed]}" for value in service.values]
     for moved in plan.drain.moved if plan.drain is not None else ():
-        where = ", ".join(moved.to) or "no other node"
-        to = "ends here" if moved.stays else f"{where}; down for: {moved.down}"
+        where = ", ".join(moved.destinations) or "no other node"
+        to = "ends here" if moved.stop_only else f"{where}; down for: {moved.downtime}"
         rows.append(f"  moves      {moved.service.name}  {len(moved.tasks)} → {to}")
     if plan.quorum is not None:
-        rows.append(f"  quorum     {plan.quorum.sentence}")
+        rows.append(f"  quorum     {plan.quorum.message}")
     if plan.refusal is not None:
-        rows += [f"  safely     {way}" for way in plan.refusal.ways]
-    rows += [f"  {word:<9}  {text}" for word, text in plan.facts]
-    rows.append(f"  equals     {plan.shown}")
+        rows += [f"  safely     {alternative}" for alternative in plan.refusal.alternatives]
+    rows += [f"  {label:<9}  {text}" for label, text in plan.facts]
+    rows.append(f"  equals     {plan.redacted_command}")
     return rows

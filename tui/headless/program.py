@@ -18,14 +18,14 @@ from backends import docker_config, folders, own_container
 from backends.api import Interest
 from backends.change.run import shutdown
 from backends.cluster import EngineCluster
-from backends.contexts import resolve, written
+from backends.contexts import engine_label, resolve
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError, ReadOnly
 from backends.model import Kind
 from backends.swarm import open_swarm
 from tui import cli
 from tui.cli import StartOptions, UsageError
-from tui.config import ContextSettings, Settings, load_here
+from tui.config import ContextSettings, Settings, load_user_config
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
@@ -61,43 +61,43 @@ _CHANGING = ("exec", "do", "forward")
 _WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "config")
 
 
-def run(options: StartOptions, given: Arguments) -> int:
+def run(options: StartOptions, args: Arguments) -> int:
     """Runs the sub-command; the exit code."""
-    _log(options)
-    config, problems = load_here()
-    for problem in problems if given.command != "config" else ():
-        if given.command not in _CHANGING or not config.misread.endswith(str(problem)):
-            plain.say(str(problem))
-    if given.command in _WITH_FILES and (homeless := own_container.missing(own_container.Part.HOME)):
-        plain.say(homeless)
+    _configure_logging(options)
+    config, problems = load_user_config()
+    for problem in problems if args.command != "config" else ():
+        if args.command not in _CHANGING or not config.misread.endswith(str(problem)):
+            plain.print_message(str(problem))
+    if args.command in _WITH_FILES and (missing_home := own_container.missing(own_container.Part.HOME)):
+        plain.print_message(missing_home)
     caught: list[int] = []
     try:
-        if given.command == "config":
+        if args.command == "config":
             from tui.headless import config as command
 
-            return command.run(config, problems, sample=given.sample)
-        return asyncio.run(_minding_signals(_run(options, config, given), caught))
+            return command.run(config, problems, sample=args.sample)
+        return asyncio.run(_with_signal_handlers(_run(options, config, args), caught))
     except (asyncio.CancelledError, KeyboardInterrupt):
         code = _BY_SIGNAL + (caught[0] if caught else int(signal.SIGINT))
-        if given.command == "check":
-            return cli.failed(given.command, options.words, "it was ended before there was an answer", code)
+        if args.command == "check":
+            return cli.report_failure(args.command, options.args, "it was ended before there was an answer", code)
         return code
     except UsageError as problem:
-        return cli.failed(given.command, options.words, f"dnet-tui: {clean(str(problem))}", 2)
+        return cli.report_failure(args.command, options.args, f"dnet-tui: {clean(str(problem))}", 2)
     except BackendError as error:
-        return cli.failed(given.command, options.words, f"dnet-tui: {clean(f'{error} {error.hint}'.strip())}", 1)
+        return cli.report_failure(args.command, options.args, f"dnet-tui: {clean(f'{error} {error.hint}'.strip())}", 1)
     except BrokenPipeError:
         return _PIPE
     except OSError as error:
         if error.errno not in _FULL:
             raise
-        words = f"dnet-tui: the output cannot be written: {error.strerror}"
-        return cli.failed(given.command, options.words, words, 1)
+        text = f"dnet-tui: the output cannot be written: {error.strerror}"
+        return cli.report_failure(args.command, options.args, text, 1)
     finally:
-        _part()
+        _flush_stdout()
 
 
-def _part() -> None:
+def _flush_stdout() -> None:
     """Flushes stdout; after a closed pipe Python would otherwise report an error at exit."""
     try:
         sys.stdout.flush()
@@ -105,7 +105,7 @@ def _part() -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
 
 
-async def _minding_signals(work: Coroutine[None, None, int], caught: list[int]) -> int:
+async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[int]) -> int:
     """Ends the work in good order on SIGINT, SIGTERM and SIGHUP, so that terminal and engine are left as found. A
     change of several steps is finished first, except on SIGINT: its user is still there, and wants it to stop."""
     task = asyncio.ensure_future(work)
@@ -113,7 +113,7 @@ async def _minding_signals(work: Coroutine[None, None, int], caught: list[int]) 
     if threading.current_thread() is threading.main_thread():
         loop = asyncio.get_running_loop()
 
-        def end(number: int) -> None:
+        def on_signal(number: int) -> None:
             caught.append(number)
             titles = shutdown.unfinished_titles()
             if number == signal.SIGINT or not titles:
@@ -122,108 +122,110 @@ async def _minding_signals(work: Coroutine[None, None, int], caught: list[int]) 
                 finishing.append(loop.create_task(shutdown.finish_changes()))
                 finishing[0].add_done_callback(lambda _: task.cancel())
                 with contextlib.suppress(OSError):
-                    plain.say(f"{titles[0]}: sending its remaining steps first, for at most {shutdown.LIMIT:g} s")
+                    plain.print_message(
+                        f"{titles[0]}: sending its remaining steps first, for at most {shutdown.LIMIT:g} s"
+                    )
 
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(number) is not signal.SIG_IGN:  # nohup stays what it is
-                loop.add_signal_handler(number, end, int(number))
+                loop.add_signal_handler(number, on_signal, int(number))
     return await task
 
 
-async def _run(options: StartOptions, config: Settings, given: Arguments) -> int:
-    style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=given.wide)
-    async with _connected(options, config, given) as connection:
+async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
+    style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=args.wide)
+    async with _connected(options, config, args) as connection:
         cluster = connection.cluster
-        match given.command:
+        match args.command:
             case "plan":
                 from tui.headless import plan
 
-                return await plan.run(connection, given)
+                return await plan.run(connection, args)
             case "do":
                 from tui.headless import do
 
-                return await do.run(connection, given)
+                return await do.run(connection, args)
             case "recover":
                 from tui.headless import recover
 
-                return await recover.run(connection, given)
-            case "exec" if given.nodes:
+                return await recover.run(connection, args)
+            case "exec" if args.nodes:
                 from tui.headless import exec_nodes
 
-                return await exec_nodes.run(cluster, given, style)
-            case "exec" if given.all:
+                return await exec_nodes.run(cluster, args, style)
+            case "exec" if args.all:
                 from tui.headless import exec_all
 
-                return await exec_all.run(cluster, given, style)
+                return await exec_all.run(cluster, args, style)
             case "exec":
                 from tui.headless import exec
 
-                return await exec.run(cluster, given, config.tools_image)
+                return await exec.run(cluster, args, config.tools_image)
             case "compose":
                 from tui.headless import compose
 
-                return await compose.run(connection, given)
+                return await compose.run(connection, args)
             case "cp":
                 from tui.headless import cp
 
-                return await cp.run(connection, given)
+                return await cp.run(connection, args)
             case "forward":
                 from tui.headless import forward
 
-                return await forward.run(cluster, given)
+                return await forward.run(cluster, args)
             case "top" | "stats":
                 from tui.headless import load
 
-                return await load.run(cluster, given, style)
+                return await load.run(cluster, args, style)
             case "flows":
                 from tui.headless import flows
 
-                return await flows.run(cluster, given, style)
+                return await flows.run(cluster, args, style)
             case "trace":
                 from tui.headless import trace
 
-                return await trace.run(cluster, given)
+                return await trace.run(cluster, args)
             case "capture":
                 from tui.headless import capture
 
-                return await capture.run(connection, given, style)
+                return await capture.run(connection, args, style)
             case "check":
                 from tui.headless import check
 
-                return await check.run(cluster, given)
+                return await check.run(cluster, args)
             case "doctor":
                 from tui.headless import doctor
 
-                return await doctor.run(connection, given, style)
+                return await doctor.run(connection, args, style)
             case "events":
                 from tui.headless import events
 
-                return await events.run(cluster, given, style)
+                return await events.run(cluster, args, style)
         from tui.headless import lists
 
-        return await lists.run(cluster, given, style)
+        return await lists.run(cluster, args, style)
 
 
 @contextlib.asynccontextmanager
-async def _connected(options: StartOptions, config: Settings, given: Arguments) -> AsyncIterator[ConnectedCluster]:
+async def _connected(options: StartOptions, config: Settings, args: Arguments) -> AsyncIterator[ConnectedCluster]:
     """The cluster that the options mean, connecting. Raises ``BackendError`` where they make no sense."""
     async with contextlib.AsyncExitStack() as stack:
         marks, context = ContextSettings(), "demo"
-        interest = Interest(kinds=_watched(given.command))
+        interest = Interest(kinds=_watched(args.command))
         demo = bool(options.demo or options.scene)
         if not demo:
-            if told := docker_config.load(os.environ, Path(folders.home())).problem:
-                plain.say(told)
+            if problem := docker_config.load(os.environ, Path(folders.home())).problem:
+                plain.print_message(problem)
             spec = resolve(options.host or None, options.context or None, os.environ, Path(folders.home()))
             marks = config.marks(spec)
-            context = written(spec.context, spec.url)
-        readonly = config.refuses(options.readonly or marks.readonly)
-        if readonly and given.command in _CHANGING:
+            context = engine_label(spec.context, spec.url)
+        readonly = config.effective_readonly(options.readonly or marks.readonly)
+        if readonly and args.command in _CHANGING:
             raise ReadOnly(readonly)
-        if readonly and given.allow_helper:
+        if readonly and args.allow_helper:
             raise UsageError("a read-only session starts no helper container; omit --allow-helper")
-        if not demo and _changes(given) and own_container.config_missing():
-            _confirm_without_config(given)
+        if not demo and _makes_changes(args) and own_container.config_missing():
+            _confirm_without_config(args)
         if demo:
             cluster: EngineCluster = _demo(options.scene, interest)
         else:
@@ -238,36 +240,36 @@ async def _connected(options: StartOptions, config: Settings, given: Arguments) 
         cluster.watch(interest)
         stack.push_async_callback(cluster.aclose)
         await cluster.start()
-        if given.allow_helper:
+        if args.allow_helper:
             cluster.inside.helpers = True
         connection = ConnectedCluster(cluster, context, readonly, marks.mark == "production", demo)
-        if given.command not in ("recover", "exec", "check"):
-            stack.callback(_mention_unfinished, connection, given)
+        if args.command not in ("recover", "exec", "check"):
+            stack.callback(_mention_unfinished, connection, args)
         yield connection
 
 
-def _mention_unfinished(connection: ConnectedCluster, given: Arguments) -> None:
+def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:
     if shutdown.has_records(Path(folders.state())):
         from tui.headless import recover
 
         with contextlib.suppress(OSError):
-            recover.notice(connection, given)
+            recover.notice(connection, args)
 
 
-def _changes(given: Arguments) -> bool:
+def _makes_changes(args: Arguments) -> bool:
     """Tells whether a read-only session would refuse it."""
-    if given.command == "cp":
+    if args.command == "cp":
         from tui.actions.copy_line import parse_copy
 
         with contextlib.suppress(ValueError):  # the command reports it
-            return parse_copy(given.words).into
-    return given.command in _CHANGING
+            return parse_copy(args.positionals).into
+    return args.command in _CHANGING
 
 
-def _confirm_without_config(given: Arguments) -> None:
+def _confirm_without_config(args: Arguments) -> None:
     """Returns if the user agrees to changes without their guards. Raises ``UsageError``."""
-    if given.yes:
-        plain.say(own_container.NO_GUARDS)
+    if args.yes:
+        plain.print_message(own_container.NO_GUARDS)
         return
     if not (os.isatty(0) and os.isatty(2)):
         raise UsageError(f"{own_container.NO_GUARDS} {own_container.CONFIG_HINT} --yes continues without.")
@@ -294,12 +296,12 @@ def _demo(scene: str, interest: Interest) -> EngineCluster:
     return DemoCluster(DemoTransport(scene or "demo"), SdkEngine, interest=interest)
 
 
-def _log(options: StartOptions) -> None:
+def _configure_logging(options: StartOptions) -> None:
     """Keeps log messages from stderr; writes them to a file if requested."""
     if not options.log_file and not options.debug:
         logging.getLogger().addHandler(logging.NullHandler())
         return
     from tui import logfile
 
-    if problem := logfile.begin(options):
-        plain.say(problem)
+    if problem := logfile.start_logging(options):
+        plain.print_message(problem)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.api import Json
-from backends.change.diagnostic import said
+from backends.change.diagnostic import format_diagnostic
 from backends.change.run.changer import Changer
 from backends.change.run.recovery import Recovering, Unfinished, discard, find_unfinished, prepare_recovery
 from backends.change.run.unfinished import InUse, abandoned, folder_of
@@ -20,52 +20,54 @@ from tui.text.clean import clean
 _ACTIONS = ("finish", "undo", "discard")
 
 
-def notice(connection: ConnectedCluster, given: Arguments) -> None:
+def notice(connection: ConnectedCluster, args: Arguments) -> None:
     """Says on stderr that a change in this cluster was interrupted."""
-    records, _ = abandoned(folder_of(do.journal_of(connection, given)))
+    records, _ = abandoned(folder_of(do.journal_of(connection, args)))
     for record in records:
-        if record.made_in(connection.cluster.snapshot):
-            plain.say(f"{record.title} was interrupted and may be half done; dnet-tui recover finishes or undoes it.")
+        if record.belongs_to(connection.cluster.snapshot):
+            plain.print_message(
+                f"{record.title} was interrupted and may be half done; dnet-tui recover finishes or undoes it."
+            )
 
 
-async def run(connection: ConnectedCluster, given: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs ``recover``; the exit code. Raises ``UsageError`` and ``BackendError``."""
-    action, *ids = given.words or ("",)
-    if (given.words and action not in _ACTIONS) or len(ids) > 1:
+    action, *ids = args.positionals or ("",)
+    if (args.positionals and action not in _ACTIONS) or len(ids) > 1:
         raise UsageError("recover takes finish, undo or discard, and the ID of one change")
     with ClusterWatch(connection.cluster) as watch:
-        await watch.settle(Need(frozenset({Kind.NODE, Kind.SERVICE})), given.timeout)
-    changer = Changer(connection.cluster, do.journal_of(connection, given), connection.context, connection.readonly)
+        await watch.settle(Need(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)
+    changer = Changer(connection.cluster, do.journal_of(connection, args), connection.context, connection.readonly)
     changes, unreadable = await find_unfinished(changer)
     for path in unreadable:
-        plain.say(f"{path} is damaged, or was written by another user or a newer dnet-tui; it is left alone.")
+        plain.print_message(f"{path} is damaged, or was written by another user or a newer dnet-tui; it is left alone.")
     if not action:
         for change in changes:
-            await _show(changer, change, given.json)
-        if not changes and not given.json:
+            await _show(changer, change, args.json)
+        if not changes and not args.json:
             plain.write("No change is unfinished.\n")
         return do.FAILED if changes else 0
-    changer.refuse()
+    changer.require_writable()
     if not changes and not ids:
-        plain.say("no change is unfinished")
+        plain.print_message("no change is unfinished")
         return 0
     chosen = [change for change in changes if not ids or change.record.id == ids[0]]
     if len(chosen) != 1:
-        known = listing([change.record.id for change in changes], 8) or "none"
-        raise UsageError(f"recover {action} needs the ID of an unfinished change; there are: {known}")
+        available = listing([change.record.id for change in changes], 8) or "none"
+        raise UsageError(f"recover {action} needs the ID of an unfinished change; there are: {available}")
     if action == "discard":
         try:
             discard(changer, chosen[0])
         except InUse as error:
-            plain.say(str(error))
+            plain.print_message(str(error))
             return do.FAILED
-        plain.say(f"{chosen[0].record.title}: discarded; the cluster stays as it is.")
+        plain.print_message(f"{chosen[0].record.title}: discarded; the cluster stays as it is.")
         return 0
     planned = await _planned(changer, chosen[0], undo=action == "undo")
     if isinstance(planned, str):
-        plain.say(planned)
+        plain.print_message(planned)
         return do.FAILED
-    return await do.confirm_and_send(planned, given, connection.production)
+    return await do.confirm_and_send(planned, args, connection.production)
 
 
 async def _planned(changer: Changer, change: Unfinished, *, undo: bool) -> Recovering | str:
@@ -73,7 +75,7 @@ async def _planned(changer: Changer, change: Unfinished, *, undo: bool) -> Recov
     if isinstance(request, str):
         return request
     planned = await prepare_recovery(changer, request)
-    return planned if isinstance(planned, Recovering) else said(planned[0])
+    return planned if isinstance(planned, Recovering) else format_diagnostic(planned[0])
 
 
 async def _show(changer: Changer, change: Unfinished, as_json: bool) -> None:
@@ -85,13 +87,13 @@ async def _show(changer: Changer, change: Unfinished, as_json: bool) -> None:
         "time": stamp(record.time),
         "steps": [{"step": step.what, "state": step.state.value} for step in record.steps],
     }
-    for way, undo in (("finish", False), ("undo", True)):
+    for action, undo in (("finish", False), ("undo", True)):
         planned = await _planned(changer, change, undo=undo)
         problem = planned if isinstance(planned, str) else ""
         commands, impossible = change.commands(undo=undo)
-        fields[way] = {"commands": [c.line for c in commands], "impossible": [*impossible], "problem": problem}
+        fields[action] = {"commands": [c.line for c in commands], "impossible": [*impossible], "problem": problem}
         body = [planned] if isinstance(planned, str) else plan_rows(planned.whole.plan)
-        rows += ["", f"dnet-tui recover {way} {record.id}", *(f"  {row}" for row in body)]
+        rows += ["", f"dnet-tui recover {action} {record.id}", *(f"  {row}" for row in body)]
     if as_json:
         plain.record(fields)
     else:

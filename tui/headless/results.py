@@ -8,12 +8,12 @@ from dataclasses import dataclass
 #: Commands that run at once.
 AT_ONCE = 16
 #: Bytes of each stream that are kept of each replica.
-CAP = 1024 * 1024
-_UNASKED = 3
+MAX_OUTPUT = 1024 * 1024
+_EXIT_INCOMPLETE = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class ExecResult:
     """Result of the command in a replica or on a node."""
 
     name: str
@@ -30,7 +30,7 @@ class Result:
     worst: int = 0
 
     @property
-    def said(self) -> tuple[object, ...]:
+    def group_key(self) -> tuple[object, ...]:
         """Key by which equal results are grouped."""
         return (self.code, self.stdout, self.stderr, self.skipped, self.problem)
 
@@ -44,26 +44,26 @@ class Result:
 class ResultGroup:
     """Replicas with the same result."""
 
-    results: tuple[Result, ...]
+    results: tuple[ExecResult, ...]
     differs: bool
     """True unless it is the largest (or first) group."""
 
     @property
-    def result(self) -> Result:
+    def result(self) -> ExecResult:
         """The common result."""
         return self.results[0]
 
 
-def grouped(results: Sequence[Result]) -> list[ResultGroup]:
+def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
     """Equal results together: those of most replicas first, then in the order of the replicas. Pure."""
-    found: dict[tuple[object, ...], list[Result]] = {}
+    by_key: dict[tuple[object, ...], list[ExecResult]] = {}
     for result in results:
-        found.setdefault(result.said, []).append(result)
-    ordered = sorted(found.values(), key=lambda members: -len(members))
+        by_key.setdefault(result.group_key, []).append(result)
+    ordered = sorted(by_key.values(), key=lambda members: -len(members))
     return [ResultGroup(tuple(members), number > 0) for number, members in enumerate(ordered)]
 
 
-def worst(results: Sequence[Result], unasked: bool) -> int:
+def worst(results: Sequence[ExecResult], any_skipped: bool) -> int:
     """The exit code of all: the highest, and 3 where all went well but some could not be asked. Pure."""
     code = max((result.worst for result in results), default=0)
-    return code or (_UNASKED if unasked else 0)
+    return code or (_EXIT_INCOMPLETE if any_skipped else 0)

@@ -37,7 +37,7 @@ class Need:
 
 
 @dataclass(frozen=True, slots=True)
-class Unasked:
+class SkippedNode:
     """A node that is missing in an answer, or of which old things are told. ``node`` and ``node_id`` are empty
     where it is not even known which nodes there are."""
 
@@ -48,7 +48,7 @@ class Unasked:
 
 
 @dataclass(frozen=True, slots=True)
-class AnswerState:
+class SettleProgress:
     """Progress of an answer."""
 
     failed: BackendError | None = None
@@ -59,7 +59,7 @@ class AnswerState:
     """Ids of nodes whose engines have yet to answer."""
 
     @property
-    def whole(self) -> bool:
+    def complete(self) -> bool:
         """True once the answer is complete."""
         return not self.waiting and not self.pending
 
@@ -69,27 +69,27 @@ class Settled:
     """Answer: the snapshot, and the nodes missing in it."""
 
     snapshot: Snapshot
-    unasked: tuple[Unasked, ...] = field(default=())
+    skipped: tuple[SkippedNode, ...] = field(default=())
 
 
-def answer_state(snapshot: Snapshot, need: Need) -> AnswerState:
+def settle_progress(snapshot: Snapshot, need: Need) -> SettleProgress:
     """Judges the progress of an answer. Pure."""
     link = snapshot.link
     if link.state in _GONE:
-        return AnswerState(failed=Unreachable(link.problem or "The engine does not answer.", hint=link.hint))
+        return SettleProgress(failed=Unreachable(link.problem or "The engine does not answer.", hint=link.hint))
     if link.state is not LinkState.LIVE or snapshot.engine is None:
-        return AnswerState(waiting=("engine",))
+        return SettleProgress(waiting=("engine",))
     blocked = snapshot.manager_problem
     if blocked and (need.required & SWARM_KINDS).difference(snapshot.listed):
-        return AnswerState(failed=NotManager(blocked, status=503, hint=_elsewhere(snapshot)))
+        return SettleProgress(failed=NotManager(blocked, status=503, hint=_manager_hint(snapshot)))
     waiting = [f"{kind.value}s" for kind in sorted(need.kinds) if not _listed(snapshot, kind, snapshot.node_id)]
     if not blocked:
         waiting += [f"tasks of {_service(snapshot, i)}" for i in sorted(need.services) if not _tasks(snapshot, i)]
     pending = frozenset(n.id for n in _others(snapshot) if _pending(snapshot, n, need)) if need.everywhere else None
-    return AnswerState(waiting=tuple(waiting), pending=pending or frozenset())
+    return SettleProgress(waiting=tuple(waiting), pending=pending or frozenset())
 
 
-def _elsewhere(snapshot: Snapshot) -> str:
+def _manager_hint(snapshot: Snapshot) -> str:
     if snapshot.is_manager or not snapshot.in_swarm:
         return ""
     managers = [address for _, address in snapshot.engine.swarm.remote_managers] if snapshot.engine else []
@@ -105,8 +105,8 @@ def _listed(snapshot: Snapshot, kind: Kind, node_id: str) -> bool:
 
 
 def _service(snapshot: Snapshot, id: str) -> str:
-    found = snapshot.services.get(id)
-    return found.name if found else id
+    service = snapshot.services.get(id)
+    return service.name if service else id
 
 
 def _tasks(snapshot: Snapshot, service_id: str) -> bool:
@@ -127,24 +127,26 @@ def _pending(snapshot: Snapshot, node: Node, need: Need) -> bool:
     return link.state is LinkState.CONNECTING or any((kind, node.id) not in snapshot.listed_on for kind in own)
 
 
-def unasked(snapshot: Snapshot, need: Need, late: frozenset[str] = frozenset(), limit: float = 0.0) -> list[Unasked]:
+def skipped_nodes(
+    snapshot: Snapshot, need: Need, late: frozenset[str] = frozenset(), limit: float = 0.0
+) -> list[SkippedNode]:
     """Nodes that the answer lacks, by name; ``late`` are ids of those that did not answer in ``limit`` seconds."""
-    found: list[Unasked] = []
+    skipped: list[SkippedNode] = []
     for node in sorted(_others(snapshot), key=lambda node: (node.name, node.id)):
         link = snapshot.links.get(node.id)
         if not need.everywhere:
             if node.state != "ready" and need.required & _OF_TASKS:
                 # The managers themselves cannot ask it: its tasks are told as it last told them.
-                found.append(Unasked(node.name, node.id, f"{node.state}; its tasks may have changed"))
+                skipped.append(SkippedNode(node.name, node.id, f"{node.state}; its tasks may have changed"))
         elif node.id in late:
-            found.append(Unasked(node.name, node.id, f"no answer within {limit:g} s"))
+            skipped.append(SkippedNode(node.name, node.id, f"no answer within {limit:g} s"))
         elif link is None:
-            found.append(Unasked(node.name, node.id, _no_link(node)))
+            skipped.append(SkippedNode(node.name, node.id, _no_link(node)))
         elif link.state in _NOT_LIVE:
-            found.append(Unasked(node.name, node.id, _problem(link), link.hint))
+            skipped.append(SkippedNode(node.name, node.id, _problem(link), link.hint))
     if need.everywhere and snapshot.in_swarm and snapshot.manager_problem:
-        found.append(Unasked("", "", _blind(snapshot), _elsewhere(snapshot)))
-    return found
+        skipped.append(SkippedNode("", "", _unknown_nodes_reason(snapshot), _manager_hint(snapshot)))
+    return skipped
 
 
 def _no_link(node: Node) -> str:
@@ -155,7 +157,7 @@ def _problem(link: Link) -> str:
     return link.problem or "no answer"
 
 
-def _blind(snapshot: Snapshot) -> str:
+def _unknown_nodes_reason(snapshot: Snapshot) -> str:
     return f"other nodes may be missing: {snapshot.manager_problem}"
 
 
@@ -177,16 +179,16 @@ class ClusterWatch:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._changed = asyncio.Event()
-        self._end = cluster.subscribe(self._tell)
+        self._unsubscribe = cluster.subscribe(self._on_change)
 
-    def _tell(self, _: Changes) -> None:
+    def _on_change(self, _: Changes) -> None:
         self._changed.set()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._end()
+        self._unsubscribe()
 
     async def change(self, seconds: float | None = None) -> bool:
         """Waits for the next change, at most so long; whether there was one."""
@@ -207,30 +209,33 @@ class ClusterWatch:
         """Waits until the answer is whole, or for ``limit`` seconds where only other nodes' engines are missing.
         Raises ``BackendError`` where there is none: the engine cannot be reached, does not answer in time, or
         cannot tell."""
-        end = clock() + limit
+        deadline = clock() + limit
         while True:
             self._changed.clear()
             snapshot = self._cluster.snapshot
-            now = answer_state(snapshot, need)
-            if now.failed is not None:
-                raise now.failed
-            if now.whole:
-                return Settled(snapshot, tuple(unasked(snapshot, need)))
-            left = end - clock()
+            progress = settle_progress(snapshot, need)
+            if progress.failed is not None:
+                raise progress.failed
+            if progress.complete:
+                return Settled(snapshot, tuple(skipped_nodes(snapshot, need)))
+            left = deadline - clock()
             if left <= 0 or not await self.change(left):
                 break
         snapshot = self._cluster.snapshot
-        now = answer_state(snapshot, need)
-        if now.failed is not None:
-            raise now.failed
-        if now.waiting:
-            raise TimedOut(_late(snapshot, now, limit), hint=snapshot.link.hint or "--timeout SECONDS waits longer.")
-        return Settled(snapshot, tuple(unasked(snapshot, need, now.pending, limit)))
+        progress = settle_progress(snapshot, need)
+        if progress.failed is not None:
+            raise progress.failed
+        if progress.waiting:
+            raise TimedOut(
+                _timeout_message(snapshot, progress, limit),
+                hint=snapshot.link.hint or "--timeout SECONDS waits longer.",
+            )
+        return Settled(snapshot, tuple(skipped_nodes(snapshot, need, progress.pending, limit)))
 
 
-def _late(snapshot: Snapshot, now: AnswerState, limit: float) -> str:
-    said = snapshot.link.problem or snapshot.manager_problem
-    if said:
-        return f"There was no answer within {limit:g} s: {said}"
-    what = "" if now.waiting == ("engine",) else f" list {', '.join(now.waiting[:3])}"
+def _timeout_message(snapshot: Snapshot, progress: SettleProgress, limit: float) -> str:
+    problem = snapshot.link.problem or snapshot.manager_problem
+    if problem:
+        return f"There was no answer within {limit:g} s: {problem}"
+    what = "" if progress.waiting == ("engine",) else f" list {', '.join(progress.waiting[:3])}"
     return f"The engine did not{what or ' answer'} within {limit:g} s."

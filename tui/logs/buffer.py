@@ -70,7 +70,7 @@ class LogBuffer:
         return len(self._entries) if self._shown is None else len(self._shown)
 
     @property
-    def kept(self) -> int:
+    def stored(self) -> int:
         """Number of entries kept."""
         return len(self._entries)
 
@@ -90,7 +90,7 @@ class LogBuffer:
 
     def is_hit(self, entry: Entry) -> bool:
         """Tells whether the search finds an entry; what is hidden is none."""
-        return isinstance(entry, LogLine) and entry.source not in self.hidden and self.search.finds(strip(entry.text))
+        return isinstance(entry, LogLine) and entry.source not in self.hidden and self.search.matches(strip(entry.text))
 
     def _visible(self, entry: Entry, hit: bool) -> bool:
         if isinstance(entry, LogNote):
@@ -102,10 +102,10 @@ class LogBuffer:
 
     def _add(self, entries: Iterable[Entry]) -> None:
         index = self.first + len(self._entries)
-        looking = bool(self.search)
+        searching = bool(self.search)
         for entry in entries:
             self._entries.append(entry)
-            hit = looking and self.is_hit(entry)
+            hit = searching and self.is_hit(entry)
             if hit:
                 self.hits.append(index)
             if self._shown is not None and self._visible(entry, hit):
@@ -123,14 +123,14 @@ class LogBuffer:
         for line in batch.lines:
             if line.source not in self.sources:
                 self.sources[line.source] = line.node_id
-        self._place(batch.lines, past)
+        self._record_times(batch.lines, past)
         if not self.search and self._shown is None:
             self._entries.extend(batch.lines)
         else:
             self._add(batch.lines)
         self._trim()
 
-    def _place(self, lines: Iterable[LogLine], past: bool) -> None:
+    def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
         """Notes where new lines will stand: one without a time behind what it came after."""
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._arranged == len(times)
@@ -161,7 +161,7 @@ class LogBuffer:
         self._times[start:] = [times[at] for at in order]
         self._arranged = len(times)
         if self.search or self._shown is not None:
-            self._project(start)
+            self._refilter(start)
         moved = {old + self.first: new + self.first for new, old in enumerate(order, start)} if indices else {}
         return tuple(moved.get(index, index) for index in indices)
 
@@ -180,15 +180,15 @@ class LogBuffer:
         if len(self._entries) <= self._limit + self._block and self._bytes <= MAX_BYTES:
             return
         self.arrange()
-        gone, excess, room = 0, len(self._entries) - self._limit, MAX_BYTES * 9 // 10
-        while gone < excess or self._bytes > room:
-            if isinstance(entry := self._entries[gone], LogLine):
+        evicted, excess, room = 0, len(self._entries) - self._limit, MAX_BYTES * 9 // 10
+        while evicted < excess or self._bytes > room:
+            if isinstance(entry := self._entries[evicted], LogLine):
                 self._bytes -= getsizeof(entry.text)
                 self.dropped += 1
-            gone += 1
-        del self._entries[:gone], self._times[:gone]
-        self.first += gone
-        self._arranged -= gone
+            evicted += 1
+        del self._entries[:evicted], self._times[:evicted]
+        self.first += evicted
+        self._arranged -= evicted
         self.hits = [index for index in self.hits if index >= self.first]
         if self._shown is not None:
             self._shown = [index for index in self._shown if index >= self.first]
@@ -203,10 +203,10 @@ class LogBuffer:
         if self._shown is not None:
             self._shown = []
 
-    def look_for(self, text: str, *, typing: bool = False) -> Search:
+    def set_search(self, text: str, *, typing: bool = False) -> Search:
         """Sets the search expression; see :func:`tui.logs.search.search`."""
         self.search = search(text, typing=typing)
-        self._project()
+        self._refilter()
         return self.search
 
     def show(self, *, only_hits: bool | None = None, hidden: frozenset[str] | None = None) -> None:
@@ -215,9 +215,9 @@ class LogBuffer:
             self.only_hits = only_hits
         if hidden is not None:
             self.hidden = hidden
-        self._project()
+        self._refilter()
 
-    def _project(self, start: int = 0) -> None:
+    def _refilter(self, start: int = 0) -> None:
         """Filters the entries again, beginning at ``start``."""
         index = self.first + start
         entries = self._entries[start:]

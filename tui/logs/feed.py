@@ -19,9 +19,9 @@ from tui.logs.seen import SeenLines
 from tui.logs.unreadable import Unreadable, unreadable
 
 #: Seconds before a lost log is asked for again, and at most.
-FIRST_RETRY, LAST_RETRY = 0.5, 4.0
+FIRST_RETRY, MAX_RETRY = 0.5, 4.0
 #: The past of a log has come when nothing more came for so many seconds, or, of a log that never rests, after so many.
-REST, LONGEST = 0.5, 10.0
+BACKLOG_IDLE, BACKLOG_TIMEOUT = 0.5, 10.0
 #: Seconds that the rate is measured over.
 WINDOW = 2.0
 #: A manager passes on the logs of all nodes, and says nothing when one of them comes no more: a node that was cut off
@@ -29,13 +29,13 @@ WINDOW = 2.0
 #: and while a node is known to be missing.
 CHECK, CHECK_MISSING = 10.0, 3.0
 #: Seconds that such a look takes, and takes at most where a node is silent.
-LOOK, ANSWER = 1.0, 5.0
+CHECK_DURATION, CHECK_TIMEOUT = 1.0, 5.0
 #: Seconds that a line may be on its way.
 GRACE = 2.0
 #: Of a log that is asked for again, so much is asked for twice: lines of several nodes do not come in order.
-TWICE = 1.0
+OVERLAP = 1.0
 #: Tasks whose newest lines are not further apart are thought to be writing at the same time.
-TOGETHER = 10.0
+CONCURRENT_WINDOW = 10.0
 
 
 class _Replay:
@@ -43,14 +43,14 @@ class _Replay:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._began = clock()
-        self._last = self._began + LONGEST
+        self._started = clock()
+        self._last = self._started + BACKLOG_TIMEOUT
         self._over = False
 
     def __call__(self) -> bool:
         """Asked with each arrival."""
         now = self._clock()
-        self._over = self._over or now - self._began > LONGEST or now - self._last > REST
+        self._over = self._over or now - self._started > BACKLOG_TIMEOUT or now - self._last > BACKLOG_IDLE
         self._last = now
         return not self._over
 
@@ -64,7 +64,7 @@ class LogFeed:
         key: Key,
         options: LogOptions,
         buffer: LogBuffer,
-        told: Callable[[], None],
+        on_change: Callable[[], None],
         clock: Callable[[], float] = time.monotonic,
         *,
         name: str = "",
@@ -75,7 +75,7 @@ class LogFeed:
         self._key = key
         self._options = options
         self._buffer = buffer
-        self._told = told
+        self._on_change = on_change
         self._clock = clock
         self._name = f"{name}: " if name else ""
         self._outages = outages or Outages(cluster, buffer)
@@ -88,13 +88,13 @@ class LogFeed:
         """Interrupts the reading, to request the log again."""
         self._from: float | None = None
         """Time from which to request the log again, if earlier than the newest lines."""
-        self._said = ""
+        self._engine_message = ""
         """Last message of the engine in the log itself."""
-        self._known: frozenset[str] = frozenset()
+        self._known_ended: frozenset[str] = frozenset()
         """Tasks that had ended at the last check."""
-        self._again = False
+        self._resumed = False
         """True from the second request on."""
-        self._over = ""
+        self._end_reason = ""
         """Reason for the end, once all lines have arrived."""
         self._at_end: int | None = None
         """Number of lines at its end."""
@@ -104,7 +104,7 @@ class LogFeed:
         """True until the engine has answered."""
         self.lost = False
         """True while the connection is lost."""
-        self._away: dict[str, tuple[float, list[asyncio.Task[None]]]] = {}
+        self._unrelayed: dict[str, tuple[float, list[asyncio.Task[None]]]] = {}
         """Nodes (by ID) from which the manager passes nothing on, with the time since when, and the readers of their
         own engines."""
         self.unreadable: Unreadable | None = None
@@ -116,12 +116,12 @@ class LogFeed:
         if self._key.kind is not Kind.CONTAINER:
             work.append(self._explain())
             if self._options.follow:
-                work.append(self._look_after())
+                work.append(self._monitor())
         self._tasks = [asyncio.create_task(one, name=f"log {self._key.id[:12]}") for one in work]
 
     def stop(self) -> None:
         """Ends reading; harmless when it has ended."""
-        for task in (*self._tasks, *(one for _, readers in self._away.values() for one in readers)):
+        for task in (*self._tasks, *(one for _, readers in self._unrelayed.values() for one in readers)):
             task.cancel()
 
     @property
@@ -152,21 +152,21 @@ class LogFeed:
                 if not options.follow:
                     return self._end("end of the log")
                 if self._key.kind is Kind.CONTAINER:
-                    await self._last_words()
-                    self._end(self._said or "the log has ended")
+                    await self._read_remaining()
+                    self._end(self._engine_message or "the log has ended")
                     # The container may be restarted, e.g. with its engine.
-                    await self._until(self._runs)
+                    await self._until(self._is_running)
                 else:
                     # A followed log of a service or task never ends by itself, not even on removal.
-                    raise Disconnected(self._said or "The engine ended the log.")
+                    raise Disconnected(self._engine_message or "The engine ended the log.")
             except TimeoutError:
-                if self._over:
-                    return self._end(self._over)
+                if self._end_reason:
+                    return self._end(self._end_reason)
                 delay = 0.0
             except (Disconnected, Unreachable, TimedOut) as error:
                 self._outages.lost(self, error)
                 self.lost = True
-                self._told()
+                self._on_change()
             except BackendError as error:
                 await self._explain()
                 why = f"{error} {error.hint}" if error.hint else str(error)
@@ -176,36 +176,36 @@ class LogFeed:
             if self._received > before:
                 delay = min(delay, FIRST_RETRY)
             await asyncio.sleep(delay)
-            delay = min(max(delay, FIRST_RETRY) * 2, LAST_RETRY)
-            options, self._again = self._rest(), True
+            delay = min(max(delay, FIRST_RETRY) * 2, MAX_RETRY)
+            options, self._resumed = self._resume_options(), True
 
     async def _read(self, options: LogOptions) -> None:
-        self._said = ""
+        self._engine_message = ""
         async with self._cluster.logs(self._key, options) as batches:
-            self._heard()
+            self._on_connected()
             async for batch in batches:
-                self._take(batch)
+                self._on_batch(batch)
 
-    def _rest(self) -> LogOptions:
+    def _resume_options(self) -> LogOptions:
         """Options to continue the log without a gap, with a small overlap."""
         newest = self._seen.newest
         if not newest:
             self._from = None
             return self._options
         # Nodes may have different clocks, and one's lines may come later than another's.
-        since = min(at for at in newest.values() if at > max(newest.values()) - TOGETHER) - TWICE
+        since = min(at for at in newest.values() if at > max(newest.values()) - CONCURRENT_WINDOW) - OVERLAP
         if self._from is not None:
             since, self._from = min(since, self._from), None
         if self._options.since is not None:
             since = max(since, self._options.since)
         return replace(self._options, since=since, tail=None)
 
-    def _heard(self) -> None:
+    def _on_connected(self) -> None:
         self._outages.connected(self)
         self.waiting = self.lost = False
         self.ended = ""
         self._past = _Replay(self._clock)
-        self._told()
+        self._on_change()
 
     def _end(self, why: str, *, marked: bool = False) -> None:
         self._outages.connected(self)
@@ -214,21 +214,23 @@ class LogFeed:
         if self._at_end != self._received and not marked:
             self._buffer.mark(f"{self._name}{why}")
         self._at_end = self._received
-        self._told()
+        self._on_change()
 
-    def _take(self, batch: LogBatch) -> None:
+    def _on_batch(self, batch: LogBatch) -> None:
         lines, past = batch.lines, self._past()
-        if past and self._again:
+        if past and self._resumed:
             # A little more was asked for: what is older than the part of the log that is shown.
             first = self._seen.first
             lines = tuple(line for line in lines if line.time is None or line.time >= first.get(line.source, line.time))
         if any(line.stream == ENGINE for line in lines):
-            said = next(line.text for line in reversed(lines) if line.stream == ENGINE)
-            self._said = "" if said == "Context canceled." else said  # an engine that is being stopped
+            engine_message = next(line.text for line in reversed(lines) if line.stream == ENGINE)
+            self._engine_message = (
+                "" if engine_message == "Context canceled." else engine_message
+            )  # an engine that is being stopped
             lines = tuple(line for line in lines if line.stream != ENGINE)
-        self._keep(lines, batch.skipped, past)
+        self._store(lines, batch.skipped, past)
 
-    def _keep(self, lines: Iterable[LogLine], skipped: int, past: bool) -> None:
+    def _store(self, lines: Iterable[LogLine], skipped: int, past: bool) -> None:
         lines = self._seen.new(lines)
         if lines and self._at_end is not None:
             self._at_end = None
@@ -236,20 +238,20 @@ class LogFeed:
         self._received += len(lines)
         self._buffer.append(LogBatch(lines, skipped), past=past)
         if past:
-            self._outages.came(lines)
+            self._outages.fill_gaps(lines)
         newest = max((line.time for line in lines if line.time is not None), default=None)
         fresh = sum(1 for line in lines if line.time is None or newest is None or line.time > newest - WINDOW)
         self._arrivals.append((self._clock(), fresh))
-        self._told()
+        self._on_change()
 
-    async def _last_words(self) -> None:
+    async def _read_remaining(self) -> None:
         """Of a container that has ended: an engine often keeps back what had no newline from those who follow."""
         with suppress(BackendError):
-            async with self._cluster.logs(self._key, replace(self._rest(), follow=False)) as batches:
+            async with self._cluster.logs(self._key, replace(self._resume_options(), follow=False)) as batches:
                 async for batch in batches:
-                    self._take(batch)
+                    self._on_batch(batch)
 
-    def _runs(self) -> bool:
+    def _is_running(self) -> bool:
         """True for a running container."""
         container = self._cluster.snapshot.containers.get(self._key.id)
         return container is not None and container.state == "running"
@@ -273,40 +275,40 @@ class LogFeed:
 
     # Looking after it
 
-    async def _look_after(self) -> None:
+    async def _monitor(self) -> None:
         """Requests the log again when lines are missing."""
-        sound = self._clock()
-        self._known = self._ended()
+        last_ok = self._clock()
+        self._known_ended = self._ended()
         self._note_missing(self._down())
         while True:
             # At the end of a task it is checked at once: engines often keep its last lines from followers.
-            limit = CHECK_MISSING if self._away or self._is_over() else CHECK
-            await self._until(lambda: not self._ended() <= self._known, limit)
-            self._known = self._ended()
+            limit = CHECK_MISSING if self._unrelayed or self._is_over() else CHECK
+            await self._until(lambda: not self._ended() <= self._known_ended, limit)
+            self._known_ended = self._ended()
             if self._reading is None or self.waiting:
                 continue
-            began, before = self._clock(), dict(self._seen.newest)
+            started, before = self._clock(), dict(self._seen.newest)
             try:
                 lines = await self._newest()
             except NotFound:
                 return self._finish("it was removed")
             if lines is None or self._reading is None:
                 continue  # whoever reads the log has found out as well, or will
-            answered = {self._buffer.sources[by] for by, at in self._seen.newest.items() if at > before.get(by, 0.0)}
-            answered = (answered - self._away.keys()) | {line.node_id for line in lines}
-            back = self._note_missing((self._writing() | self._down()) - answered)
+            responding = {self._buffer.sources[by] for by, at in self._seen.newest.items() if at > before.get(by, 0.0)}
+            responding = (responding - self._unrelayed.keys()) | {line.node_id for line in lines}
+            back = self._note_missing((self._writing() | self._down()) - responding)
             late = [] if back else await self._late(lines)
             if not back and not late:
-                sound = began
-                if self._is_over() and not self._reads_there():
+                last_ok = started
+                if self._is_over() and not self._has_direct_readers():
                     return self._finish(self._why_over())
                 continue
-            if not {line.source for line in late} <= self._known:
+            if not {line.source for line in late} <= self._known_ended:
                 self._buffer.mark("▲ some lines were missing: requested again", "warn")
             # Of a task that is new since all was well, everything.
-            new = self._clock() - sound + GRACE
+            new = self._clock() - last_ok + GRACE
             starts = [self._seen.newest.get(line.source, (line.time or 0.0) - new) for line in late]
-            self._ask_anew(min([*starts, *back]))
+            self._restart_from(min([*starts, *back]))
 
     async def _newest(self) -> list[LogLine] | None:
         """The newest line of each task on the nodes that answer; ``None`` where the manager does not. It is asked by
@@ -316,9 +318,9 @@ class LogFeed:
         last: dict[str, LogLine] = {}
         loop, writing = asyncio.get_running_loop(), self._writing()
         try:
-            async with asyncio.timeout(ANSWER) as limit:
+            async with asyncio.timeout(CHECK_TIMEOUT) as limit:
                 async with self._cluster.logs(self._key, replace(self._options, tail=1)) as batches:
-                    enough = loop.time() + LOOK
+                    enough = loop.time() + CHECK_DURATION
                     async for batch in batches:
                         for line in batch.lines:
                             if line.time is not None:
@@ -357,7 +359,7 @@ class LogFeed:
 
     # Nodes that the manager does not reach
 
-    def _mine(self, node_id: str) -> list[Task]:
+    def _tasks_on(self, node_id: str) -> list[Task]:
         """The tasks of it that have a container on a node. Of a service only those that have not ended."""
         return [
             task
@@ -370,58 +372,58 @@ class LogFeed:
     def _down(self) -> set[str]:
         """The nodes of its tasks that the swarm has lost: a manager waits for them in silence."""
         nodes = self._cluster.snapshot.nodes.values()
-        return {node.id for node in nodes if node.state == "down" and self._mine(node.id)}
+        return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
-    def _note_missing(self, gone: set[str]) -> list[float]:
+    def _note_missing(self, missing: set[str]) -> list[float]:
         """Reads on the engines of nodes from which the manager passes nothing on; returns from when on the log of those
         that are back is asked for again."""
         since: list[float] = []
-        for node_id in self._away.keys() - gone:
-            at, readers = self._away.pop(node_id)
+        for node_id in self._unrelayed.keys() - missing:
+            at, readers = self._unrelayed.pop(node_id)
             since.append(at)
             for reader in readers:
                 reader.cancel()
-            self._outages.read(node_id)
+            self._outages.mark_readable(node_id)
         sources, newest = self._buffer.sources, self._seen.newest
-        for node_id in gone - self._away.keys():
+        for node_id in missing - self._unrelayed.keys():
             last = max((at for source, at in newest.items() if sources[source] == node_id), default=None)
-            work = [asyncio.create_task(self._read_there(task, last)) for task in self._mine(node_id)]
-            self._away[node_id] = (time.time() if last is None else last, work)
+            work = [asyncio.create_task(self._read_direct(task, last)) for task in self._tasks_on(node_id)]
+            self._unrelayed[node_id] = (time.time() if last is None else last, work)
             if not work:
-                self._outages.unread(node_id, last)
-        if gone or since:
-            self._told()
+                self._outages.mark_unreadable(node_id, last)
+        if missing or since:
+            self._on_change()
         return since
 
-    async def _read_there(self, task: Task, last: float | None) -> None:
+    async def _read_direct(self, task: Task, last: float | None) -> None:
         """Reads the log of a task on its node's own engine; ``last`` is when the last line of the node came."""
         while True:
             try:
                 engine = await self._cluster.engine_at(task.node_id)
                 at = self._seen.newest.get(task.id)
-                options = self._options if at is None else replace(self._options, since=at - TWICE, tail=None)
+                options = self._options if at is None else replace(self._options, since=at - OVERLAP, tail=None)
                 async with engine.logs(Key(Kind.CONTAINER, task.container_id), options) as batches:
-                    self._outages.read(task.node_id, direct=True)
+                    self._outages.mark_readable(task.node_id, direct=True)
                     past = _Replay(self._clock)
                     async for batch in batches:
                         lines = (
                             LogLine(line.time, line.stream, line.text, task.id, task.node_id, line.nanos)
                             for line in batch.lines
                         )
-                        self._keep(lines, batch.skipped, past())
+                        self._store(lines, batch.skipped, past())
                 return
             except NotFound:
                 return  # its container was removed
             except BackendError:
-                self._outages.unread(task.node_id, self._seen.newest.get(task.id, last))
-                self._told()
-            await asyncio.sleep(LAST_RETRY)
+                self._outages.mark_unreadable(task.node_id, self._seen.newest.get(task.id, last))
+                self._on_change()
+            await asyncio.sleep(MAX_RETRY)
 
-    def _reads_there(self) -> bool:
+    def _has_direct_readers(self) -> bool:
         """Tells whether more may come from the engine of a node."""
         return any(
             not reader.done() and node_id not in self.missing
-            for node_id, (_, readers) in self._away.items()
+            for node_id, (_, readers) in self._unrelayed.items()
             for reader in readers
         )
 
@@ -440,12 +442,12 @@ class LogFeed:
             if passed or self._received == before:
                 return lines
 
-    def _ask_anew(self, since: float) -> None:
-        self._from = since - TWICE
+    def _restart_from(self, since: float) -> None:
+        self._from = since - OVERLAP
         self._stop_reading()
 
     def _finish(self, why: str) -> None:
-        self._over = why
+        self._end_reason = why
         self._stop_reading()
 
     def _stop_reading(self) -> None:
@@ -459,5 +461,5 @@ class LogFeed:
         self.unreadable = await unreadable(self._cluster, self._key)
         if self.unreadable is not None:
             self._buffer.mark(f"▲ {self._name}{self.unreadable.why}", "warn")
-            self._buffer.mark(self.unreadable.way_out)
-            self._told()
+            self._buffer.mark(self.unreadable.fix)
+            self._on_change()

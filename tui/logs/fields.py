@@ -23,7 +23,7 @@ _TIME_STAMP = re.compile(
 #: Levels as numbers: pino and bunyan.
 _NUMBERS = {"10": "trace", "20": "debug", "30": "info", "40": "warn", "50": "error", "60": "fatal"}
 #: Longer lines, and those with longer paths to a field, are shown as they are.
-_LONGEST, _LONGEST_PATH = 32 * 1024, 200
+_MAX_LINE, _MAX_PATH = 32 * 1024, 200
 
 _LEVEL = re.compile(
     r"^\W{0,3}(?:[\dTZ:.,+/ -]{8,40})?\W{0,2}(?:level=)?"
@@ -63,14 +63,14 @@ _DECODER = json.JSONDecoder(object_pairs_hook=_Object, parse_int=_Number, parse_
 def readable(text: str) -> Line | None:
     """A structured line as level, message, then all other fields as they were written; ``None`` for any other line.
     Only its time stamp is left out: that of the engine stands before each line."""
-    fields = _fields(text.strip()) if len(text) <= _LONGEST else None
+    fields = _fields(text.strip()) if len(text) <= _MAX_LINE else None
     if not fields:
         return None
-    word, message = _take(fields, LEVELS), _take(fields, _MESSAGES)
+    level_name, message = _take(fields, LEVELS), _take(fields, _MESSAGES)
     _take(fields, _TIMES, _TIME_STAMP.fullmatch)
-    word = _NUMBERS.get(word, word).upper()
-    style = STYLES.get(word[:3].lower(), "")
-    spans: list[Span] = [(f"{word:<5} ", style)] if word else []
+    level_name = _NUMBERS.get(level_name, level_name).upper()
+    style = STYLES.get(level_name[:3].lower(), "")
+    spans: list[Span] = [(f"{level_name:<5} ", style)] if level_name else []
     spans.append((message, style))
     for name, value in fields:
         shown = json.dumps(value, ensure_ascii=False) if not value or " " in value or "\n" in value else value
@@ -103,16 +103,16 @@ def _fields(text: str) -> list[tuple[str, str]] | None:
     return out if any(name in LEVELS or name in _MESSAGES for name, _ in out) else None
 
 
-def _flat(pairs: _Object, before: str = "") -> Iterator[tuple[str, str]]:
+def _flat(pairs: _Object, prefix: str = "") -> Iterator[tuple[str, str]]:
     """The fields within fields by their path: ``request.method``. Raises ``ValueError`` for overlong paths, which would
     multiply the size of the line."""
-    if len(before) > _LONGEST_PATH:
-        raise ValueError(before)
+    if len(prefix) > _MAX_PATH:
+        raise ValueError(prefix)
     for name, value in pairs:
         if isinstance(value, _Object) and value:
-            yield from _flat(value, f"{before}{name}.")
+            yield from _flat(value, f"{prefix}{name}.")
         else:
-            yield before + name, value if isinstance(value, str) else _json(value)
+            yield prefix + name, value if isinstance(value, str) else _json(value)
 
 
 def _json(value: object) -> str:
@@ -135,26 +135,26 @@ def reader(name: str) -> Callable[[str], str | None]:
     through many. A line that is not structured still has a level where it names one."""
     levels = name.lower() in LEVELS
     names = tuple(one.lower() for one in LEVELS) if levels else (name.lower(),)
-    behind = re.compile(rf'(?:"\s*:\s*|=)(?:{_TEXT}|([^\s",}}\]]+))')
+    value_pattern = re.compile(rf'(?:"\s*:\s*|=)(?:{_TEXT}|([^\s",}}\]]+))')
 
-    def find(text: str, small: str, name: str) -> re.Match[str] | None:
-        at = small.find(name)
+    def find(text: str, lowered: str, name: str) -> re.Match[str] | None:
+        at = lowered.find(name)
         while at >= 0:
-            found = behind.match(text, at + len(name))
-            if found is not None and (not at or text[at - 1] in ' "\t,({['):
-                return found
-            at = small.find(name, at + 1)
+            matched = value_pattern.match(text, at + len(name))
+            if matched is not None and (not at or text[at - 1] in ' "\t,({['):
+                return matched
+            at = lowered.find(name, at + 1)
         outer, _, inner = name.rpartition(".")
-        return find(text, small, inner) if outer and f'"{outer.rpartition(".")[2]}"' in small else None
+        return find(text, lowered, inner) if outer and f'"{outer.rpartition(".")[2]}"' in lowered else None
 
     def read(text: str) -> str | None:
-        small = text.lower()
-        for one in names:
-            found = find(text, small, one)
-            if found is not None:
-                value = found[2] or _unescaped(found[1] or "")
+        lowered = text.lower()
+        for candidate in names:
+            matched = find(text, lowered, candidate)
+            if matched is not None:
+                value = matched[2] or _unescaped(matched[1] or "")
                 return _NUMBERS.get(value, value) if levels else value
-        word = _LEVEL.match(text[:80]) if levels else None
-        return word["word"] if word else None
+        level_match = _LEVEL.match(text[:80]) if levels else None
+        return level_match["word"] if level_match else None
 
     return read

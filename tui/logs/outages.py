@@ -27,7 +27,7 @@ class Outages:
         self._cluster, self._buffer = cluster, buffer
         self.missing: dict[str, _Gap] = {}
         """Nodes that are not read, by ID."""
-        self._over: list[_Gap] = []
+        self._closed: list[_Gap] = []
         self._direct: set[str] = set()
         self._lost: set[object] = set()
 
@@ -44,7 +44,7 @@ class Outages:
             if not self._lost:
                 self._buffer.mark("connected again")
 
-    def unread(self, node_id: str, since: float | None) -> None:
+    def mark_unreadable(self, node_id: str, since: float | None) -> None:
         """Neither the manager nor a node's own engine gives its lines, of which the last came at ``since``."""
         if node_id not in self.missing:
             note = self._buffer.mark(
@@ -53,27 +53,27 @@ class Outages:
             self.missing[node_id] = _Gap(node_id, note, since or time.time())
         self._direct.discard(node_id)
 
-    def read(self, node_id: str, *, direct: bool = False) -> None:
+    def mark_readable(self, node_id: str, *, direct: bool = False) -> None:
         """The lines of a node come: from the manager, or ``direct`` from its own engine."""
         gap = self.missing.pop(node_id, None)
         name = self._name(node_id)
         if gap is not None:
             gap.until = time.time()
             gap.note.text = f"▲ {name}: not read {_span(gap)}, its engine did not answer"
-            self._over.append(gap)
+            self._closed.append(gap)
         if direct and node_id not in self._direct:
             self._direct.add(node_id)
             self._buffer.mark(f"{name}: read from its own engine, the manager does not reach it")
         elif not direct:
             self._direct.discard(node_id)
 
-    def came(self, lines: Iterable[LogLine]) -> None:
+    def fill_gaps(self, lines: Iterable[LogLine]) -> None:
         """Lines that were read later may fill a gap."""
-        for gap in tuple(self._over):
+        for gap in tuple(self._closed):
             if any(line.node_id == gap.node_id and gap.since < (line.time or 0.0) < gap.until for line in lines):
                 gap.note.text = f"{self._name(gap.node_id)} did not answer {_span(gap)}; its lines were read later"
                 gap.note.style = "faint"
-                self._over.remove(gap)
+                self._closed.remove(gap)
 
     def _name(self, node_id: str) -> str:
         node = self._cluster.snapshot.nodes.get(node_id)

@@ -23,7 +23,7 @@ _UNWRAPPED = 4096
 
 
 @dataclass(frozen=True, slots=True)
-class LogLook:
+class LogDisplayOptions:
     """Display options of the reader."""
 
     times: bool = True
@@ -39,26 +39,26 @@ class LogLook:
     local: Callable[[float], time.struct_time] = time.localtime
 
 
-def stamp(seconds: float | None, look: LogLook) -> str:
+def stamp(seconds: float | None, options: LogDisplayOptions) -> str:
     """``14:32:06.610``, or without the fraction where it is narrow."""
     if seconds is None:
-        return " " * (8 if look.narrow else 12)
-    parts = look.local(seconds)
+        return " " * (8 if options.narrow else 12)
+    parts = options.local(seconds)
     whole = f"{parts.tm_hour:02}:{parts.tm_min:02}:{parts.tm_sec:02}"
-    return whole if look.narrow else f"{whole}.{int(seconds * 1000) % 1000:03}"
+    return whole if options.narrow else f"{whole}.{int(seconds * 1000) % 1000:03}"
 
 
 def _with_hits(text: Line, pattern: re.Pattern[str] | None, current: bool) -> Line:
-    words, style = plain(text), CURRENT if current else HIT
-    spots = (
-        [(start, end, style) for start, end in (m.span() for m in pattern.finditer(words)) if end > start]
+    content, style = plain(text), CURRENT if current else HIT
+    ranges = (
+        [(start, end, style) for start, end in (m.span() for m in pattern.finditer(content)) if end > start]
         if pattern
         else []
     )
-    if current and not spots:
+    if current and not ranges:
         # Found by what is not shown, such as a level: its first word tells where one is.
-        spots = [(0, max(1, len(words.split(" ", 1)[0])), style)]
-    return marked(text, spots)
+        ranges = [(0, max(1, len(content.split(" ", 1)[0])), style)]
+    return marked(text, ranges)
 
 
 def _fold(body: Line, first: int, rest: int) -> list[list[Span]]:
@@ -88,26 +88,30 @@ def _fold(body: Line, first: int, rest: int) -> list[list[Span]]:
 
 
 def rows(
-    entry: Entry, look: LogLook, columns: int, pattern: re.Pattern[str] | None = None, current: bool = False
+    entry: Entry,
+    options: LogDisplayOptions,
+    columns: int,
+    pattern: re.Pattern[str] | None = None,
+    current: bool = False,
 ) -> list[Line]:
     """The screen rows of one entry, each at most ``columns`` wide."""
     if isinstance(entry, LogNote):
-        dash = "-" if look.ascii else "╌"
+        dash = "-" if options.ascii else "╌"
         text = clean(entry.text)
         side = max((columns - width(text) - 2) // 2, 2)
         row: Line = ((dash * side + " ", "line"), (text, entry.style), (" " + dash * side, "line"))
         return [cut_line(row, columns)]
     head: list[Span] = []
-    if look.times:
-        head.append((stamp(entry.time, look) + ("  " if not look.narrow else " "), "faint"))
-    if look.source_width:
-        label, style = look.sources.get(entry.source, (entry.source[:12], "muted"))
+    if options.times:
+        head.append((stamp(entry.time, options) + ("  " if not options.narrow else " "), "faint"))
+    if options.source_width:
+        label, style = options.sources.get(entry.source, (entry.source[:12], "muted"))
         label = clean(label)
-        head.append((label[: look.source_width].ljust(look.source_width) + "  ", style))
+        head.append((label[: options.source_width].ljust(options.source_width) + "  ", style))
     taken = sum(width(text) for text, _ in head)
-    raw = entry.text if look.raw else last_state(entry.text)
-    fields = None if look.raw else readable(raw)
-    if not look.wrap:
+    raw = entry.text if options.raw else last_state(entry.text)
+    fields = None if options.raw else readable(raw)
+    if not options.wrap:
         raw = raw[: max(_UNWRAPPED, columns * 4)]
     style = level(strip(raw)) if fields is None else ""
     body: Line = tuple(
@@ -115,7 +119,7 @@ def rows(
     )
     if pattern is not None or current:
         body = _with_hits(body, pattern, current)
-    if not look.wrap:
+    if not options.wrap:
         return [cut_line((*head, *body), columns)]
     room = max(columns - taken, 10)
     folded = _fold(body, room, room)
@@ -123,11 +127,11 @@ def rows(
     return [(*head, *folded[0]), *((indent, *part) for part in folded[1:])]
 
 
-def saved(line: LogLine, look: LogLook) -> str:
+def format_for_file(line: LogLine, options: LogDisplayOptions) -> str:
     """Line of a saved log: time in UTC, source, text without escape sequences."""
     at = "" if line.time is None else time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(line.time))
     fraction = "" if line.time is None else f".{int(line.time * 1000) % 1000:03}Z "
-    label = look.sources.get(line.source, ("", ""))[0]
+    label = options.sources.get(line.source, ("", ""))[0]
     return f"{at}{fraction}{label + ' ' if label else ''}{strip(line.text)}"
 
 
@@ -162,6 +166,6 @@ def labels(snapshot: Snapshot, sources: Iterable[str], narrow: bool) -> dict[str
     return out
 
 
-def column(found: dict[str, tuple[str, str]], at_most: int = 28) -> int:
+def column(source_labels: dict[str, tuple[str, str]], max_width: int = 28) -> int:
     """Width of the column of labels."""
-    return min(max((width(name) for name, _ in found.values()), default=0), at_most)
+    return min(max((width(name) for name, _ in source_labels.values()), default=0), max_width)

@@ -31,7 +31,7 @@ class Search:
     def __bool__(self) -> bool:
         return bool(self.text)
 
-    def finds(self, text: str) -> bool:
+    def matches(self, text: str) -> bool:
         """Tells whether a line is a hit."""
         for test in self.tests:
             if not test(text):
@@ -56,8 +56,8 @@ def search(text: str, *, typing: bool = False) -> Search:
         tests.append(lambda line: pattern.search(line) is not None)
         marks.append(pattern.pattern)
     for name, sign, value in (found.groups() for found in fields):
-        test, wrong = _field(name, sign, value, typing)
-        problem = problem or wrong
+        test, error = _field(name, sign, value, typing)
+        problem = problem or error
         tests.append(test)
         if name.lower() not in LEVELS:
             marks.append(rf'(?i:(?<![\w.-]){re.escape(name)}=\S*|"{re.escape(name)}"\s*:\s*[^,}}]+)')
@@ -79,27 +79,27 @@ def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[st
     read, typed = reader(name), f"{name}{sign}{value}"
     rank = _rank if name.lower() in LEVELS else _number
     if sign not in ("=", "!="):
-        least = rank(value)
-        if least is None:
+        bound = rank(value)
+        if bound is None:
             return lambda line: typed in line, f"{typed} is taken literally: {value} is no number"
 
         def compares(line: str) -> bool:
-            found = read(line)
-            if found is None:
+            actual = read(line)
+            if actual is None:
                 return typed in line
-            one = rank(found)
-            return one is not None and one[1] == least[1] and _COMPARES[sign](one[0], least[0])
+            ranked = rank(actual)
+            return ranked is not None and ranked[1] == bound[1] and _COMPARES[sign](ranked[0], bound[0])
 
         return compares, ""
     matches, problem = matcher_of(value, typing)
     text, _ = _expression(typed)
-    known = rank(value) if rank is _rank else None
+    expected_rank = rank(value) if rank is _rank else None
 
     def equals(line: str) -> bool:
-        found = read(line)
-        if found is None:
+        actual = read(line)
+        if actual is None:
             return sign == "!=" or text.search(line) is not None
-        same = rank(found) == known if known else matches(found, found.lower())
+        same = rank(actual) == expected_rank if expected_rank else matches(actual, actual.lower())
         return same == (sign == "=")
 
     return equals, problem
@@ -107,8 +107,8 @@ def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[st
 
 def _number(text: str) -> tuple[float, str] | None:
     """A number with its unit: ``611ms``."""
-    found = _NUMBER.fullmatch(text.strip())
-    return (float(found[1]), found[2]) if found else None
+    matched = _NUMBER.fullmatch(text.strip())
+    return (float(matched[1]), matched[2]) if matched else None
 
 
 def _rank(text: str) -> tuple[float, str] | None:

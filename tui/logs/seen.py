@@ -12,7 +12,7 @@ from backends.api import LogLine
 REMEMBERED = 50_000
 
 
-def _name(line: LogLine) -> int:
+def _line_hash(line: LogLine) -> int:
     return hash((line.source, line.stream, line.time, line.nanos, line.text))
 
 
@@ -36,20 +36,20 @@ class SeenLines:
 
     def new(self, lines: Iterable[LogLine]) -> tuple[LogLine, ...]:
         """Filters out lines that came before."""
-        found = []
+        unseen = []
         for line in lines:
             time, source = line.time, line.source
             if time is not None:
-                name, newest = _name(line), self.newest.get(source)
+                digest, newest = _line_hash(line), self.newest.get(source)
                 if newest is None:
                     self.first[source] = self.newest[source] = time
                 elif time > newest:
                     self.newest[source] = time
-                elif time <= self._forgotten.get(source, -inf) or name in self._young or name in self._old:
+                elif time <= self._forgotten.get(source, -inf) or digest in self._young or digest in self._old:
                     continue
-                self._young.add(name)
-            found.append(line)
+                self._young.add(digest)
+            unseen.append(line)
         if len(self._young) >= self._remembered:
             self._old, self._young = self._young, set()
             self._forgotten, self._turned = self._turned, dict(self.newest)
-        return tuple(found)
+        return tuple(unseen)

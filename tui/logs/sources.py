@@ -10,7 +10,7 @@ from backends.state.relations import relations
 from tui.details.container import container_name
 
 
-def followed(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
+def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
     """The logs of some objects: of a stack those of its services, of a compose project those of its containers."""
 
     def each() -> Iterator[Key]:
@@ -29,10 +29,10 @@ def followed(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
 
 def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
     """The services (by ID) whose tasks write to the logs of some objects."""
-    found = followed(snapshot, keys)
-    tasks = (snapshot.tasks.get(key.id) for key in found)
+    logs = log_keys(snapshot, keys)
+    tasks = (snapshot.tasks.get(key.id) for key in logs)
     return frozenset(
-        {key.id for key in found if key.kind is Kind.SERVICE} | {task.service_id for task in tasks if task is not None}
+        {key.id for key in logs if key.kind is Kind.SERVICE} | {task.service_id for task in tasks if task is not None}
     )
 
 
@@ -49,15 +49,15 @@ def replica(snapshot: Snapshot, source: str) -> str:
 def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> dict[str, str]:
     """Who writes to some logs: names in order, each with the ID of its newest task or container. ``seen`` are those
     that have written."""
-    known = {source for source in seen if source}
+    sources = {source for source in seen if source}
     for key in logs:
         tasks = relations(snapshot).tasks_of(key.id)
-        known |= {task.id for task in tasks if not task.is_over} if key.kind is Kind.SERVICE else {key.id}
+        sources |= {task.id for task in tasks if not task.is_over} if key.kind is Kind.SERVICE else {key.id}
 
     def created(source: str) -> float:
         task = snapshot.tasks.get(source)
         return (task.created or 0.0) if task is not None else 0.0
 
-    found = {replica(snapshot, source): source for source in sorted(known, key=created)}
+    by_name = {replica(snapshot, source): source for source in sorted(sources, key=created)}
     # Slot 10 stands behind slot 9.
-    return dict(sorted(found.items(), key=lambda one: (one[0].rpartition(".")[0], len(one[0]), one[0])))
+    return dict(sorted(by_name.items(), key=lambda one: (one[0].rpartition(".")[0], len(one[0]), one[0])))

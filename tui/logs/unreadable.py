@@ -15,12 +15,12 @@ class Unreadable(NamedTuple):
     """Two sentence parts, each short enough for a line."""
 
     why: str
-    way_out: str
+    fix: str
     """The command that makes its output readable from then on."""
 
 
 #: Path of the log driver in an object's JSON, and the keys of its name and options.
-_PLACES: Mapping[Kind, tuple[tuple[str, ...], str, str]] = {
+_DRIVER_PATHS: Mapping[Kind, tuple[tuple[str, ...], str, str]] = {
     Kind.SERVICE: (("Spec", "TaskTemplate", "LogDriver"), "Name", "Options"),
     Kind.TASK: (("Spec", "LogDriver"), "Name", "Options"),
     Kind.CONTAINER: (("HostConfig", "LogConfig"), "Type", "Config"),
@@ -30,46 +30,48 @@ _PLACES: Mapping[Kind, tuple[tuple[str, ...], str, str]] = {
 async def unreadable(cluster: Cluster, key: Key) -> Unreadable | None:
     """Asks for the log driver of ``key``; ``None`` where its log can be read, or that cannot be known."""
     try:
-        found = await cluster.inspect(key)
+        document = await cluster.inspect(key)
     except BackendError:
         return None
-    return judge(found, key, cluster.snapshot)
+    return check_log_driver(document, key, cluster.snapshot)
 
 
-def judge(found: Json, key: Key, snapshot: Snapshot) -> Unreadable | None:
+def check_log_driver(document: Json, key: Key, snapshot: Snapshot) -> Unreadable | None:
     """The same of an object's JSON."""
-    path, name, options = _PLACES[key.kind]
-    given = _reach(found, path)
+    path, name, options = _DRIVER_PATHS[key.kind]
+    config = _lookup(document, path)
     driver, chosen = "", {}
-    if isinstance(given, dict):
-        driver = str(given.get(name) or "")
-        kept = given.get(options)
-        chosen = {k: str(v) for k, v in kept.items()} if isinstance(kept, dict) else {}
+    if isinstance(config, dict):
+        driver = str(config.get(name) or "")
+        raw_options = config.get(options)
+        chosen = {k: str(v) for k, v in raw_options.items()} if isinstance(raw_options, dict) else {}
     if driver:
         versions = list(_versions(key, snapshot)) or [""]
         if any(readable(driver, chosen, version) for version in versions):
             return None
-        return Unreadable(f"its log driver {driver} keeps nothing that can be read", _way_out(found, key, snapshot))
+        return Unreadable(
+            f"its log driver {driver} keeps nothing that can be read", _suggest_fix(document, key, snapshot)
+        )
     for node_id in _nodes(key, snapshot):
         engine = snapshot.engine if node_id == snapshot.node_id else snapshot.engines.get(node_id)
         if engine is not None and not readable(engine.logging_driver, None, engine.version):
             why = f"{engine.name} keeps no logs: its log driver is {engine.logging_driver}"
-            return Unreadable(why, _way_out(found, key, snapshot))
+            return Unreadable(why, _suggest_fix(document, key, snapshot))
     return None
 
 
-def _way_out(found: Json, key: Key, snapshot: Snapshot) -> str:
+def _suggest_fix(document: Json, key: Key, snapshot: Snapshot) -> str:
     owners = {Kind.TASK: ("ServiceID",), Kind.CONTAINER: ("Config", "Labels", "com.docker.swarm.service.id")}
-    service = snapshot.services.get(str(_reach(found, owners[key.kind])) if key.kind in owners else key.id)
+    service = snapshot.services.get(str(_lookup(document, owners[key.kind])) if key.kind in owners else key.id)
     if service is not None:
         return f"to read it: docker service update --log-driver json-file {service.name}"
     return "to read it: a new container with --log-driver json-file"
 
 
-def _reach(found: Json, path: tuple[str, ...]) -> Json:
+def _lookup(value: Json, path: tuple[str, ...]) -> Json:
     for step in path:
-        found = found.get(step) if isinstance(found, dict) else None
-    return found
+        value = value.get(step) if isinstance(value, dict) else None
+    return value
 
 
 def _nodes(key: Key, snapshot: Snapshot) -> Iterator[str]:

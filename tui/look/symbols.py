@@ -100,27 +100,27 @@ STATES: Final[Mapping[str, tuple[str, str]]] = {
     **_all("paused pause", "paused", "off"),
     "unknown": ("unknown", "muted"),
 }
-_NOT_KNOWN: Final = ("unknown", "muted")
+_UNKNOWN: Final = ("unknown", "muted")
 
 
 def state_of(word: str) -> tuple[str, str]:
     """Symbol and token of a state word; a word that is not in the list is not known."""
-    name, token = STATES.get(word, _NOT_KNOWN)
+    name, token = STATES.get(word, _UNKNOWN)
     return SYMBOLS[name][0], token
 
 
-def state(word: str, said: str = "", token: str = "") -> Line:
+def state(name: str, label: str = "", token: str = "") -> Line:
     """``● healthy``: the dot in its colour, the word only where it is trouble or change (healthy is quiet).
     ``said`` is written instead of the word (``updating 3/8``, ``up 6m``), ``token`` outranks the word's colour."""
-    symbol, own = state_of(word)
-    tone = token or own
+    symbol, default_token = state_of(name)
+    tone = token or default_token
     word_style = {"ok": "", "off": "muted", "muted": "muted"}.get(tone, tone)
-    return ((symbol, tone), (" ", ""), (said or word, word_style))
+    return ((symbol, tone), (" ", ""), (label or name, word_style))
 
 
-def judged(word: str, said: str = "") -> Line:
+def health_state(name: str, label: str = "") -> Line:
     """``state`` of an object whose health was judged: not to know it is trouble."""
-    return state(word, said, "warn" if word == "unknown" else "")
+    return state(name, label, "warn" if name == "unknown" else "")
 
 
 def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:

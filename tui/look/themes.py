@@ -8,7 +8,7 @@ from textual.app import App
 from textual.theme import Theme
 
 from tui.look.colors import rgb_of_index
-from tui.look.tokens import Choice, Depth, palette
+from tui.look.tokens import ColorMode, Depth, palette
 from tui.text.span import TOKENS
 
 _NAMES16 = (
@@ -34,7 +34,7 @@ STATE_VARIABLES = {
 }
 
 
-def css_color(choice: Choice, token: str) -> str:
+def css_color(choice: ColorMode, token: str) -> str:
     """A token as Textual's style sheets write it: ``#5cb8f5``, or ``ansi_cyan`` with 16 colours and fewer."""
     color = palette(choice).color(token)
     if choice.ansi:
@@ -43,14 +43,14 @@ def css_color(choice: Choice, token: str) -> str:
     return f"#{red:02x}{green:02x}{blue:02x}"
 
 
-def variables(choice: Choice) -> dict[str, str]:
+def variables(choice: ColorMode) -> dict[str, str]:
     """Style sheet variables: ``$d-<token>`` for every token, and states by name (``$task-running``)."""
     return {f"d-{token}": css_color(choice, token) for token in sorted(TOKENS)} | {
         name: css_color(choice, token) for name, token in STATE_VARIABLES.items()
     }
 
 
-def theme(choice: Choice) -> Theme:
+def theme(choice: ColorMode) -> Theme:
     """The Textual theme of a choice; its name is ``choice.name``."""
 
     def c(token: str) -> str:
@@ -127,7 +127,7 @@ def theme(choice: Choice) -> Theme:
     )
 
 
-def install(app: App[Any], choice: Choice) -> None:
+def install(app: App[Any], choice: ColorMode) -> None:
     """Registers the theme of a choice with an app and switches to it. The app must have been made with
     ``ansi_color=choice.ansi`` (or set ``app.ansi_color`` when the depth changes)."""
     app.register_theme(theme(choice))

@@ -24,7 +24,7 @@ class Depth(StrEnum):
     MONO = "none"
 
 
-class Choice(Struct, frozen=True):
+class ColorMode(Struct, frozen=True):
     """Colour depth and background, as detected or chosen by the user."""
 
     depth: Depth = Depth.TRUE
@@ -46,7 +46,7 @@ _TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "
 _DEPTHS = {"truecolor": Depth.TRUE, "24bit": Depth.TRUE, "256": Depth.C256, "16": Depth.C16, "none": Depth.MONO}
 
 
-def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto") -> Choice:
+def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto") -> ColorMode:
     """Detects depth and background. ``theme`` is ``auto dark light``, ``color`` ``auto truecolor 256 16 none``; others
     raise ``ValueError``. An explicit option outranks ``NO_COLOR``, which outranks what the terminal says."""
     if theme not in ("auto", "dark", "light"):
@@ -54,7 +54,7 @@ def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto")
     if color != "auto" and color not in _DEPTHS:
         raise ValueError(f"color must be auto, truecolor, 256, 16 or none, not {color}")
     dark = _dark(environ) if theme == "auto" else theme == "dark"
-    return Choice(_depth(environ) if color == "auto" else _DEPTHS[color], dark)
+    return ColorMode(_depth(environ) if color == "auto" else _DEPTHS[color], dark)
 
 
 def _depth(environ: Mapping[str, str]) -> Depth:
@@ -86,7 +86,7 @@ def wants_ascii(environ: Mapping[str, str], option: str = "auto") -> bool:
     return bool(charset) and charset != "utf8"
 
 
-def prepare(choice: Choice, environ: MutableMapping[str, str]) -> None:
+def prepare(choice: ColorMode, environ: MutableMapping[str, str]) -> None:
     """Tells Textual what we draw with. Textual reads ``TEXTUAL_…`` while it is imported and ``NO_COLOR`` when an app is
     made: call it before, with ``os.environ``."""
     # After it has drawn, a key waits for up to two of these periods. Nothing here draws that often by itself.
@@ -113,7 +113,7 @@ _CURSOR: Final = ("sel", "selx")
 class Palette:
     """The tokens for one :class:`Choice`; see :mod:`tui.text.span` for the words."""
 
-    def __init__(self, choice: Choice) -> None:
+    def __init__(self, choice: ColorMode) -> None:
         self.choice = choice
         self._styles: dict[str, Style] = {}
 
@@ -136,10 +136,10 @@ class Palette:
     def resolve(self, style: str) -> Style:
         """The Rich style of words such as ``"err bold on_sel"``; of two colours the later wins, attributes add up;
         without a colour it is ``text`` on ``bg``. Cached. Unknown words raise ``KeyError``."""
-        found = self._styles.get(style)
-        if found is None:
-            found = self._styles[style] = self._parse(style)
-        return found
+        resolved = self._styles.get(style)
+        if resolved is None:
+            resolved = self._styles[style] = self._parse(style)
+        return resolved
 
     def escaped(self, spans: Iterable[Span]) -> str:
         """Clean spans with the escape codes of their styles, as Textual writes them."""
@@ -190,6 +190,6 @@ class Palette:
 
 
 @lru_cache(maxsize=16)
-def palette(choice: Choice) -> Palette:
+def palette(choice: ColorMode) -> Palette:
     """The palette of a choice (one object each)."""
     return Palette(choice)

@@ -14,117 +14,124 @@ from pathlib import Path
 
 from backends import folders
 from backends.model import Changes, Key, Kind, LinkState
-from backends.state.alarms import WAYS, Alarm, Alarms, follow
+from backends.state.alarms import CHANNELS, Alarm, Alarms, follow
 from backends.state.wording import listing
 from tui.actions.objects import get
-from tui.config_nodes import spare
-from tui.places import Place
+from tui.config_nodes import mute_alarm
+from tui.locations import Location
 from tui.screens.protocol import ScreenUi
 from tui.text.ago import stamp
 from tui.text.clean import clean
 
 #: Seconds between two looks: many changes are looked at together.
-LOOK = 1.0
+CHECK_INTERVAL = 1.0
 #: The same after a look at more than ``MANY`` events; and the events after which it is looked at once, well before the
 #: history lets go of them.
-FLOOD_LOOK, MANY, MOST = 3.0, 600, 3000
+FLOOD_CHECK_INTERVAL, FLOOD_EVENTS, MAX_PENDING_EVENTS = 3.0, 600, 3000
 #: Seconds that the user's command has, and how many run at once.
-LIMIT, AT_ONCE = 10.0, 4
+COMMAND_TIMEOUT, MAX_COMMANDS = 10.0, 4
 #: Alarms that a message names at most.
-_NAMED = 4
+_MAX_LISTED = 4
 
 
-class AlarmWatch:
+class AlarmWatcher:
     """Belongs to one session on the main screen."""
 
     def __init__(self, screen: ScreenUi) -> None:
         self._screen, self._session = screen, screen.session
         settings = screen.dnet.composer.alarms
         self.state = Alarms(rules=settings.rules)
-        self._command = tuple(map(folders.whole, settings.command))
+        self._command = tuple(map(folders.expand, settings.command))
         self._seen = self._session.cluster.events.total
         self._unread: tuple[Alarm, ...] = ()
         self._more = 0
         """Unread ones that are only counted: nobody may look for days."""
         self._message = ""
         """What the message on the screen says of ``_unread``."""
-        self._turn = asyncio.Semaphore(AT_ONCE)
+        self._command_slots = asyncio.Semaphore(MAX_COMMANDS)
         self._next: asyncio.TimerHandle | None = None
-        self._pause = LOOK
-        self._end = self._session.cluster.subscribe(self._changed)
-        self.look()
+        self._interval = CHECK_INTERVAL
+        self._unsubscribe = self._session.cluster.subscribe(self._changed)
+        self.check()
 
     def close(self) -> None:
         """Another session is shown."""
-        self._end()
+        self._unsubscribe()
         if self._next is not None:
             self._next.cancel()
 
     def _changed(self, _: Changes) -> None:
-        self._look_in(0.0 if self._session.cluster.events.total - self._seen > MOST else self._pause)
+        self._schedule_check(
+            0.0 if self._session.cluster.events.total - self._seen > MAX_PENDING_EVENTS else self._interval
+        )
 
-    def _look_in(self, seconds: float) -> None:
+    def _schedule_check(self, seconds: float) -> None:
         """Looks then, unless it does sooner."""
         loop = asyncio.get_running_loop()
         if self._next is not None:
             if self._next.when() <= loop.time() + seconds:
                 return
             self._next.cancel()
-        self._next = loop.call_later(seconds, self.look)
+        self._next = loop.call_later(seconds, self.check)
 
-    def look(self) -> None:
+    def check(self) -> None:
         """Looks at what has changed, and tells what rings."""
         self._next = None
         cluster, now = self._session.cluster, self._session.clock()
         if cluster.snapshot.link.state is not LinkState.LIVE:
             return  # events wait
         events, self._seen = cluster.events.after(self._seen), cluster.events.total
-        self._pause = FLOOD_LOOK if len(events) > MANY else LOOK
+        self._interval = FLOOD_CHECK_INTERVAL if len(events) > FLOOD_EVENTS else CHECK_INTERVAL
         self.state = follow(self.state, cluster.snapshot, events, now)
-        if self.state.rung:
+        if self.state.fired:
             from tui.tables.alarms import ALARMS
 
             # The list opens at the newest one, which a filter may hide.
-            past, newest = self._screen.past, ALARMS.key(self.state.rung[0])
-            past.remember(replace(past.of_view("alarms"), cursor=newest, filter=""))
-            self.tell(self.state.rung)
+            history, newest = self._screen.nav, ALARMS.key(self.state.fired[0])
+            history.remember(replace(history.last_in_view("alarms"), cursor=newest, filter=""))
+            self.notify(self.state.fired)
         if now < self.state.next < float("inf"):
-            self._look_in(max(LOOK, self.state.next - now))
+            self._schedule_check(max(CHECK_INTERVAL, self.state.next - now))
 
     # Telling
 
-    def tell(self, rung: Sequence[Alarm]) -> None:
+    def notify(self, fired: Sequence[Alarm]) -> None:
         """Tells of alarms in the ways of their rules; of a trial, which has no rule, in all that are in use."""
-        ways = {rule.id: rule.ways for rule in self.state.rules}
-        ways[""] = sum(ways.values(), ())
-        bell, message, terminal, command = ([one for one in rung if way in ways[one.rule]] for way in WAYS)
+        channels = {rule.id: rule.channels for rule in self.state.rules}
+        channels[""] = sum(channels.values(), ())
+        bell, message, terminal, command = (
+            [one for one in fired if channel in channels[one.rule]] for channel in CHANNELS
+        )
         if bell:
             self._screen.dnet.bell()
         if message:
             self._show(message)
         if terminal:
-            self._screen.dnet.notice(_words(terminal))
+            self._screen.dnet.notice(_format_alarms(terminal))
         for alarm in command:
-            self._screen.begin(self._run(alarm), "the alarm command")
+            self._screen.start_task(self._run(alarm), "the alarm command")
 
     def _show(self, alarms: Sequence[Alarm]) -> None:
         """Shows a message until a key. What nobody has read yet stays in it."""
         toast, key = self._screen.toast, self._screen.keymap.key("alarm.go")
         unread = bool(self._message) and self._message in toast.text
         others = toast.text.replace(self._message, "").strip("\n") if unread else toast.text
-        told = (*(self._unread if unread else ()), *alarms)
+        combined = (*(self._unread if unread else ()), *alarms)
         # Of those that are not named, an error is kept for its colour.
-        self._unread = (*told[:_NAMED], *sorted(told[_NAMED:], key=lambda one: one.severity != "err")[:1])
-        self._more = (self._more if unread else 0) + len(told) - len(self._unread)
-        does = "goes there" if len(self._unread) == 1 else "shows them"
-        self._message = _words(self._unread, self._more) + (f"   {key} {does}" if key else "   :alarms")
+        self._unread = (
+            *combined[:_MAX_LISTED],
+            *sorted(combined[_MAX_LISTED:], key=lambda one: one.severity != "err")[:1],
+        )
+        self._more = (self._more if unread else 0) + len(combined) - len(self._unread)
+        action = "goes there" if len(self._unread) == 1 else "shows them"
+        self._message = _format_alarms(self._unread, self._more) + (f"   {key} {action}" if key else "   :alarms")
         bad = bool(others) or any(one.severity == "err" for one in self._unread)
-        toast.say("\n".join(filter(None, (others, self._message))), "err" if bad else "warn")
+        toast.show_message("\n".join(filter(None, (others, self._message))), "err" if bad else "warn")
 
     async def _run(self, alarm: Alarm) -> None:
         """Runs the user's command: no text of the swarm is among its words, and no shell reads it."""
-        program, *words = self._command
-        told = {
+        program, *args = self._command
+        payload = {
             "rule": alarm.rule,
             "kind": alarm.key.kind.value,
             "id": alarm.key.id,
@@ -136,12 +143,12 @@ class AlarmWatch:
             "context": self._session.context,
         }
         failure = ""
-        async with self._turn:
+        async with self._command_slots:
             with tempfile.TemporaryFile() as errors:
                 try:
                     process = await asyncio.create_subprocess_exec(
                         program,
-                        *words,
+                        *args,
                         stdin=asyncio.subprocess.PIPE,
                         stdout=asyncio.subprocess.DEVNULL,
                         stderr=errors,
@@ -151,18 +158,18 @@ class AlarmWatch:
                     failure = error.strerror or str(error)
                 else:
                     try:
-                        async with asyncio.timeout(LIMIT):
-                            await process.communicate(json.dumps(told).encode() + b"\n")
+                        async with asyncio.timeout(COMMAND_TIMEOUT):
+                            await process.communicate(json.dumps(payload).encode() + b"\n")
                         failure = f"exit {process.returncode}" if process.returncode else ""
                     except TimeoutError:
-                        failure = f"killed after {LIMIT:g} s"
+                        failure = f"killed after {COMMAND_TIMEOUT:g} s"
                     finally:
                         if process.returncode is None:
                             with contextlib.suppress(ProcessLookupError):
                                 os.killpg(process.pid, signal.SIGKILL)
                     errors.seek(0)
-                    said = errors.read(500).decode("utf-8", "replace").strip().partition("\n")[0]
-                    failure += f": {said}" if failure and said else ""
+                    stderr_line = errors.read(500).decode("utf-8", "replace").strip().partition("\n")[0]
+                    failure += f": {stderr_line}" if failure and stderr_line else ""
         self.state = replace(self.state, failures={**self.state.failures, alarm.id: failure})
         if failure:
             self._screen.toast.add(f"The alarm command {os.path.basename(program)}: {failure}")
@@ -171,26 +178,31 @@ class AlarmWatch:
 
     def go(self) -> None:
         """Goes to what the message tells of that this key has taken away; else to the list of alarms."""
-        read = bool(self._message) and self._message in self._screen.toast.read
+        read = bool(self._message) and self._message in self._screen.toast.dismissed_text
         key = self._unread[0].key if read and len(self._unread) == 1 else None
-        known = key is not None and key.kind is not Kind.SWARM and get(self._screen.cluster.snapshot, key) is not None
-        self._screen.go(Place(f"{key.kind.value}s", cursor=key) if key is not None and known else Place("alarms"))
+        exists = key is not None and key.kind is not Kind.SWARM and get(self._screen.cluster.snapshot, key) is not None
+        self._screen.go(
+            Location(f"{key.kind.value}s", cursor=key) if key is not None and exists else Location("alarms")
+        )
 
-    def try_out(self) -> None:
+    def send_test(self) -> None:
         """Tells of an alarm that is none."""
         key, now = Key(Kind.SWARM, ""), self._session.clock()
-        self.tell([Alarm(rule="", about="", key=key, name="test", severity="warn", why="this is a trial", since=now)])
+        self.notify([Alarm(rule="", about="", key=key, name="test", severity="warn", why="this is a trial", since=now)])
 
-    def spare(self, alarm: Alarm) -> None:
+    def silence(self, alarm: Alarm) -> None:
         """Silences a rule for a name, for good: it is written into the configuration."""
-        mine = self.state.rule_of(alarm)
-        rules = [replace(mine, off=(*mine.off, alarm.name)) if rule is mine else rule for rule in self.state.rules]
+        alarm_rule = self.state.rule_of(alarm)
+        rules = [
+            replace(alarm_rule, off=(*alarm_rule.off, alarm.name)) if rule is alarm_rule else rule
+            for rule in self.state.rules
+        ]
         self.state = replace(self.state, rules=tuple(rules))
-        spare(Path(folders.config_file()), alarm.rule, alarm.name)
+        mute_alarm(Path(folders.config_file()), alarm.rule, alarm.name)
 
 
-def _words(alarms: Sequence[Alarm], more: int = 0) -> str:
+def _format_alarms(alarms: Sequence[Alarm], more: int = 0) -> str:
     if len(alarms) == 1:
         return clean(f"{alarms[0].name}: {alarms[0].why}")
     names = [one.name for one in alarms] + [""] * more
-    return f"{len(names)} alarms: {clean(listing(names, _NAMED))}"
+    return f"{len(names)} alarms: {clean(listing(names, _MAX_LISTED))}"

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from backends import folders
 from backends.errors import BackendError
 from backends.files.copying import copy_in, copy_out
-from backends.files.noting import copy_line, noted
-from backends.files.tree import Progress
+from backends.files.journaling import copy_line, journaled
+from backends.files.tree import CopyProgress
 from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Key
@@ -34,15 +34,15 @@ _SHOWN = 3
 class Copy:
     """Copy under way, or ended."""
 
-    words: str
+    label: str
     """``~/logo.svg → web.1:/srv``."""
-    began: float
-    progress: Progress = field(default_factory=Progress)
+    started: float
+    progress: CopyProgress = field(default_factory=CopyProgress)
     task: asyncio.Task[None] | None = None
     outcome: str = ""
     """How it ended; empty while it goes on."""
     good: bool = False
-    made: str = ""
+    destination: str = ""
     """Its place in the container, once it was copied there."""
     cancelled: bool = False
 
@@ -51,15 +51,15 @@ class Copy:
         if self.outcome:
             name, tone = ("check", "ok") if self.good else ("ended", "muted") if self.cancelled else ("fail", "err")
             mark = (f"{sym(name)} ", tone)
-            return cut_line(line(mark, self.words, (f"   {self.outcome}", "muted")), cells)
+            return cut_line(line(mark, self.label, (f"   {self.outcome}", "muted")), cells)
         done, total = self.progress.done, self.progress.total
-        rate = done / max(now - self.began, 0.1)
+        rate = done / max(now - self.started, 0.1)
         left = f"   {max(0, total - done) / rate:.0f} s left" if total and rate else ""
         of = f" of {size(total)}" if total else ""
         return cut_line(
             line(
                 (f"{sym('changing')} ", "chg"),
-                self.words,
+                self.label,
                 f"   {size(done)}{of}",
                 (f"   {size(rate)}/s{left}", "muted"),
             ),
@@ -75,22 +75,22 @@ class Copies:
         self.all: list[Copy] = []
 
     @property
-    def going(self) -> Sequence[Copy]:
+    def running(self) -> Sequence[Copy]:
         """Those that have not ended."""
         return [copy for copy in self.all if not copy.outcome]
 
-    def begin(self, key: Key, copied: CopyLine) -> Copy:
+    def start(self, key: Key, copied: CopyLine) -> Copy:
         """Starts a copy; its end is told."""
-        there = f"{copied.name}:{copied.path}"
-        words = f"{copied.local} → {there}" if copied.into else f"{there} → {copied.local}"
-        copy = Copy(words, self._screen.session.clock())
+        remote = f"{copied.name}:{copied.path}"
+        label = f"{copied.local} → {remote}" if copied.into else f"{remote} → {copied.local}"
+        copy = Copy(label, self._screen.session.clock())
         self.all.append(copy)
-        copy.task = self._screen.begin(self._copy(copy, key, copied), "copy")
+        copy.task = self._screen.start_task(self._copy(copy, key, copied), "copy")
         return copy
 
     def cancel(self) -> bool:
         """Ends the newest that goes on; ``False`` where there is none."""
-        copy = next(iter(reversed(self.going)), None)
+        copy = next(iter(reversed(self.running)), None)
         if copy is None or copy.task is None:
             return False
         copy.task.cancel()
@@ -98,22 +98,22 @@ class Copies:
 
     async def close(self) -> None:
         """Ends all, and waits until nothing half done is left."""
-        tasks = [copy.task for copy in self.going if copy.task is not None]
+        tasks = [copy.task for copy in self.running if copy.task is not None]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _copy(self, copy: Copy, key: Key, copied: CopyLine) -> None:
-        cluster, local = self._cluster, folders.whole(copied.local)
+        cluster, local = self._cluster, folders.expand(copied.local)
         confirm = confirm_on(self._screen, copied.name)
         try:
             container = await container_at(cluster, key)
             if copied.into:
                 changer = self._screen.change_flow.changer
-                said = copy_line(changer, container, local, copied.path, *copied.flags)
+                command = copy_line(changer, container, local, copied.path, *copied.flags)
                 options = {"follow_link": copied.follow_link, "archive": copied.archive}
                 work = copy_in(cluster, container, local, copied.path, copy.progress, confirm, **options)
-                copy.made = await noted(changer, container, said, work)
+                copy.destination = await journaled(changer, container, command, work)
             else:
                 await copy_out(
                     cluster, container, copied.path, local, copy.progress, confirm, follow_link=copied.follow_link
@@ -124,7 +124,7 @@ class Copies:
                 True,
             )
             if str(cancelled):
-                self._screen.say(f"{copy.words}: {copy.outcome}", bad=True)
+                self._screen.show_message(f"{copy.label}: {copy.outcome}", bad=True)
             raise
         except Declined:
             copy.outcome, copy.cancelled = "cancelled; nothing was changed", True
@@ -132,20 +132,20 @@ class Copies:
         except (BackendError, OSError) as error:
             copy.outcome = str(error)
             hint = getattr(error, "hint", "")
-            self._screen.say(f"{copy.words}: {error}" + (f" {hint}" if hint else ""), bad=True)
+            self._screen.show_message(f"{copy.label}: {error}" + (f" {hint}" if hint else ""), bad=True)
         else:
-            left = copy.progress.left_out
-            copy.outcome = size(copy.progress.done) + (f", {len(left)} left out: {left[0]}" if left else "")
+            skipped = copy.progress.skipped
+            copy.outcome = size(copy.progress.done) + (f", {len(skipped)} left out: {skipped[0]}" if skipped else "")
             copy.good = True
-            remarks = (*((f"Left out: {listing(left)}.",) if left else ()), copy.progress.warning)
+            remarks = (*((f"Left out: {listing(skipped)}.",) if skipped else ()), copy.progress.warning)
             if remark := " ".join(remarks).strip():
-                self._screen.toast.add(f"copied {copy.words}. {remark}", "warn")
+                self._screen.toast.add(f"copied {copy.label}. {remark}", "warn")
             else:
-                self._screen.say(f"copied {copy.words}")
+                self._screen.show_message(f"copied {copy.label}")
 
     def rows(self, now: float, cells: int) -> tuple[Line, ...]:
         """Rows of those that go on, and of the last ones that ended."""
         shown = [copy for copy in self.all if not copy.outcome or copy in self.all[-_SHOWN:]]
         rows = tuple(copy.row(now, cells) for copy in shown)
         ends = ((f"{self._screen.keymap.key('files.end')} ends the newest copy", "faint"),)
-        return (*rows, ends) if self.going else rows
+        return (*rows, ends) if self.running else rows

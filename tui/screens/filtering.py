@@ -12,10 +12,10 @@ from tui.text.span import Line, line
 #: Keys that move the cursor of the list while one types.
 _MOVES = {"up": "cursor-up", "down": "cursor-down", "pageup": "page-up", "pagedown": "page-down"}
 #: Earlier texts that are kept.
-_KEPT = 50
+_MAX_HISTORY = 50
 
 
-class Filtering:
+class FilterInput:
     """The state of typing; takes keys while it is on.
 
     It begins empty, as in ``less`` and k9s. As long as nothing was typed ``up`` and ``down`` walk through earlier
@@ -26,24 +26,24 @@ class Filtering:
         self._screen = screen
         self._edit: LineEdit | None = None
         self._before = ""
-        self._earlier: list[str] = []
+        self._history: list[str] = []
         """Texts that were entered, the newest last; each once."""
         self._at = 0
         """Number of the earlier text in the line: 0 is none, 1 the newest."""
 
     @property
-    def on(self) -> bool:
+    def active(self) -> bool:
         """Tells whether a filter is being typed."""
         return self._edit is not None
 
-    def begin(self, text: str) -> None:
+    def start(self, text: str) -> None:
         """An empty line; ``text`` is what holds now."""
         self._before, self._at = text, 0
         self._remember(text)
         self._set(LineEdit(""))
         self._screen.chrome.footer()
 
-    def again(self) -> None:
+    def reapply(self) -> None:
         """Gives the page that has just opened what was typed while it was being made."""
         if self._edit is not None:
             self._set(self._edit)
@@ -54,7 +54,7 @@ class Filtering:
             text, self._edit = self._edit.text, None
             self._remember(text)
             self._screen.page.set_filter(text)
-            self._screen.past.amend(self._screen.page.left)
+            self._screen.nav.amend(self._screen.page.current_location)
             self._screen.chrome.footer()
 
     def cancel(self) -> None:
@@ -74,7 +74,7 @@ class Filtering:
                 self.cancel()
             case "backspace" if not self._edit.text:
                 self.cancel()
-            case "up" | "down" if self._walks(event.key):
+            case "up" | "down" if self._browse_history(event.key):
                 pass
             case key if key in _MOVES:
                 self._screen.page.act(_MOVES[key], ())
@@ -99,7 +99,7 @@ class Filtering:
         """The keys of the line being typed."""
         searches = self._screen.page.searches
         pairs = [("enter", "finds" if searches else "keeps it"), ("esc", "clears"), ("^u", "empties the line")]
-        if self._earlier and self._edit is not None and (self._at or not self._edit.text):
+        if self._history and self._edit is not None and (self._at or not self._edit.text):
             pairs.append(("up", "earlier ones"))
         if searches:
             key = self._screen.keymap.key
@@ -108,27 +108,27 @@ class Filtering:
 
     def _enter(self) -> None:
         """A search for nothing is the last one again; a filter for nothing is none."""
-        again = self._screen.page.searches and self._edit is not None and not self._edit.text and self._before
-        if again:
+        repeat = self._screen.page.searches and self._edit is not None and not self._edit.text and self._before
+        if repeat:
             self._edit = LineEdit.of(self._before)
         self.end()
-        if again:
+        if repeat:
             self._screen.page.act("next-match", ())
 
-    def _walks(self, key: str) -> bool:
+    def _browse_history(self, key: str) -> bool:
         """Through earlier texts, where nothing was typed by hand; answers whether the key was for that."""
-        if self._edit is None or not self._earlier or (self._edit.text and not self._at):
+        if self._edit is None or not self._history or (self._edit.text and not self._at):
             return False
-        at = min(max(self._at + (1 if key == "up" else -1), 0), len(self._earlier))
+        at = min(max(self._at + (1 if key == "up" else -1), 0), len(self._history))
         if at == self._at == 0:
             return False
         self._at = at
-        self._set(LineEdit.of(self._earlier[-at] if at else ""))
+        self._set(LineEdit.of(self._history[-at] if at else ""))
         return True
 
     def _remember(self, text: str) -> None:
         if text:
-            self._earlier = [*(one for one in self._earlier if one != text), text][-_KEPT:]
+            self._history = [*(one for one in self._history if one != text), text][-_MAX_HISTORY:]
 
     def _set(self, edit: LineEdit) -> None:
         self._edit = edit

@@ -15,12 +15,12 @@ async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, lo
         opened = await screen.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))
     except PortsSwapped as error:
         screen.hint("")
-        sentences = (
+        messages = (
             f"{error} In PORT:LOCAL the container's port comes first.",
             f"Forward local port {port} to port {local} of {name} instead?",
         )
-        if await YesNo.answered(screen, "Swap the ports?", sentences, "swaps them"):
+        if await YesNo.ask(screen, "Swap the ports?", messages, "swaps them"):
             await forward(screen, kind, id, name, local, port, all_users)
         return
     shared = f", open to {opened.access}" if opened.users is None else ""
-    screen.say(f"{opened.listens} here → port {port} of {name}{shared}")
+    screen.show_message(f"{opened.listen_address} here → port {port} of {name}{shared}")

@@ -22,7 +22,7 @@ from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, Task
 from backends.state.projects import is_plain
 from backends.state.wording import listing
-from tui.actions.keys.keymap import Keymap, verdict
+from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.names import display
 from tui.actions.keys.remapped import remapped
 from tui.actions.objects import name_of
@@ -32,36 +32,36 @@ from tui.actions.views import VIEWS
 from tui.bridge import Frame
 from tui.frame import states, tabs
 from tui.frame.chrome import Chrome
-from tui.frame.hearing import CAUSE, Cause, Hearing
 from tui.frame.history import History
+from tui.frame.input_guard import KEY_ORIGIN, InputGuard, KeyOrigin
 from tui.frame.layout import DETAIL_SIZES, Layout, layout
 from tui.frame.session import Session
-from tui.places import Place
-from tui.screens.asking import Asking
-from tui.screens.box import Box
-from tui.screens.change.leaving import Underway, ask_to_leave
+from tui.locations import Location
+from tui.screens.change.quitting import ActiveChanges, confirm_quit
 from tui.screens.command.pane import CommandPane
-from tui.screens.filtering import Filtering
+from tui.screens.dialog import DialogWidget
+from tui.screens.filtering import FilterInput
 from tui.screens.page import Page
 from tui.screens.pages.contexts import contexts_table
 from tui.screens.pages.state import StatePage
 from tui.screens.painting import SteadyCompositor, paint_now
-from tui.screens.prompt import Prompt
+from tui.screens.prompt import PromptPane
+from tui.screens.prompting import PromptScheduler
 from tui.screens.registry import make_page, page_id
 from tui.screens.toast import Toast
 from tui.tables.registry import TABLES, table_of
-from tui.tables.spec import Moment, TableSpec
-from tui.terminal.ahead import TypedAhead
-from tui.terminal.clipboard import copied
+from tui.tables.spec import RenderContext, TableSpec
+from tui.terminal.clipboard import copy_and_report
+from tui.terminal.typeahead import TypedAhead
 from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
     from backends.forwards import Forwards
     from backends.traffic.flow import Traffic
-    from tui.actions.entering import Entrance
+    from tui.actions.exec_targets import ExecTarget
     from tui.app import DnetApp
-    from tui.logs.last_words import LastWordsReader
-    from tui.screens.alarms import AlarmWatch
+    from tui.logs.last_lines import LastLinesReader
+    from tui.screens.alarms import AlarmWatcher
     from tui.screens.change.flow import ChangeFlow
     from tui.screens.copies import Copies
     from tui.screens.form.create_and_return import CreateAndReturn
@@ -69,7 +69,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 
 #: Seconds that the screen rests before the cluster is told what is on it.
-WATCH = 0.15
+WATCH_DELAY = 0.15
 #: Actions after which one types what is for a shell.
 SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec")
 #: The work of actions under way; kept here so that it is neither collected nor cancelled with a widget.
@@ -77,7 +77,7 @@ _running: set[asyncio.Task[None]] = set()
 _CLASSES = ("-narrow", "-list-over", "-wide", "-huge", "-short", "-low")
 
 
-class Host(Container):
+class PageHost(Container):
     """Holds the pages."""
 
     BLANK = True
@@ -94,23 +94,23 @@ class MainScreen(Screen[None]):
     MainScreen.-low > #tabs { display: none; }
     """
 
-    def __init__(self, session: Session, keymap: Keymap, start: Place) -> None:
+    def __init__(self, session: Session, keymap: Keymap, start: Location) -> None:
         super().__init__()
         self._compositor = SteadyCompositor()
         self.session = session
         self.keymap = keymap
-        self.past = History(start)
+        self.nav = History(start)
         self.detail_size = DETAIL_SIZES[0]
-        self.moment: Moment = Moment(session.cluster.snapshot, session.clock())
-        self.host = Host(id="host")
+        self.ctx: RenderContext = RenderContext(session.cluster.snapshot, session.clock())
+        self.host = PageHost(id="host")
         self.command = CommandPane(id="command")
-        self.box = Box(id="box")
-        self.prompt_pane = Prompt(id="prompt")
-        self.asking = Asking(self)
-        self.hearing = Hearing()
+        self.dialog = DialogWidget(id="box")
+        self.prompt_pane = PromptPane(id="prompt")
+        self.prompts = PromptScheduler(self)
+        self.input_guard = InputGuard()
         self.typed_ahead = TypedAhead()
         self.toast = Toast(id="toast")
-        self.filtering = Filtering(self)
+        self.filter_input = FilterInput(self)
         self.chrome = Chrome(self)
         self.pages: dict[str, Page] = {}
         self._state_page: StatePage | None = None
@@ -126,15 +126,15 @@ class MainScreen(Screen[None]):
         """Connections as of the last look at them."""
         self.create_and_return: CreateAndReturn | None = None
         """A form that was opened from where its name was wanted."""
-        self._entering: asyncio.Task[None] | None = None
+        self._shell_task: asyncio.Task[None] | None = None
         """A shell that is being opened, or has the terminal."""
         self._change_flow: ChangeFlow | None = None
         self._forwards: Forwards | None = None
-        self._alarms: AlarmWatch | None = None
+        self._alarms: AlarmWatcher | None = None
         self._copies: Copies | None = None
-        self.last_words: LastWordsReader | None = None
+        self.last_logs: LastLinesReader | None = None
         """Ends of the logs of failed tasks."""
-        self._underway = Underway()
+        self._active_changes = ActiveChanges()
         self.config_missing = own_container.config_missing()
         """Whether the image lacks the user's configuration, and they have not agreed to changes without it yet."""
         self.typed_blind = False
@@ -144,11 +144,11 @@ class MainScreen(Screen[None]):
         yield self.chrome.context_bar
         yield self.chrome.tab_bar
         with self.host:
-            yield self._page_of(self.past.place)
+            yield self._page_of(self.nav.location)
         yield self.chrome.footer_bar
         yield self.command
         yield self.prompt_pane
-        yield self.box
+        yield self.dialog
         yield self.toast
 
     # The session
@@ -173,28 +173,28 @@ class MainScreen(Screen[None]):
         """All lists by view, as far as completion needs them."""
         return TABLES
 
-    def table_of(self, place: Place) -> TableSpec[Any]:
+    def table_of(self, location: Location) -> TableSpec[Any]:
         """The list of a place, one object as long as the session lasts; raises ``LookupError`` where it is none."""
-        view, composer, plain = place.view, self.dnet.composer, is_plain(self.cluster.snapshot)
+        view, composer, plain = location.view, self.dnet.composer, is_plain(self.cluster.snapshot)
         if (view == "stacks" and plain) or not (view in ("contexts", "events") or composer.columns.get(view)):
-            return table_of(place, plain=plain)
+            return table_of(location, plain=plain)
         if view not in self._tables:
             self._tables[view] = (
                 contexts_table(composer)
                 if view == "contexts"
-                else table_of(place, self.cluster.events, composer.columns)
+                else table_of(location, self.cluster.events, composer.columns)
             )
         return self._tables[view]
 
-    def use(self, session: Session, start: Place) -> None:
+    def use(self, session: Session, start: Location) -> None:
         """Another connection: the way back ends here."""
-        self.box.leave()
+        self.dialog.leave()
         self.prompt_pane.leave()
-        self.asking.forget()
+        self.prompts.discard_deferred()
         self.session = session
         self._tables.clear()
-        self.past = History(start)
-        self.moment = replace(self.moment, snapshot=session.cluster.snapshot, now=session.clock())
+        self.nav = History(start)
+        self.ctx = replace(self.ctx, snapshot=session.cluster.snapshot, now=session.clock())
         self.toast.hide()
         if self._forwards is not None:
             self._forwards.close()
@@ -203,40 +203,44 @@ class MainScreen(Screen[None]):
             self._alarms.close()
             self._alarms = None
         self._copies = None
-        if self.last_words is not None:
-            self.last_words.stop()
-            self.last_words = None
+        if self.last_logs is not None:
+            self.last_logs.stop()
+            self.last_logs = None
         self._change_flow = None  # changes under way go on and are reported; new ones are made on the new session
-        self.asking = Asking(self)
+        self.prompts = PromptScheduler(self)
         self.chrome.clear()
-        self.show_place()
+        self.show_location()
 
     # Places
 
     @property
-    def place(self) -> Place:
+    def location(self) -> Location:
         """Place that is shown, with its cursor and sort order of now."""
         page = self.page
-        return page.left if page.ready and page.left.view == self.past.place.view else self.past.place
+        return (
+            page.current_location
+            if page.ready and page.current_location.view == self.nav.location.view
+            else self.nav.location
+        )
 
-    def go(self, place: Place, *, replace: bool = False) -> None:
+    def go(self, location: Location, *, replace: bool = False) -> None:
         """Shows a place. A view without anything said about it is shown as it was left."""
-        self.filtering.end()
-        here = self.place
+        self.filter_input.end()
+        current = self.location
         if replace:
-            self.past.amend(place)
+            self.nav.amend(location)
         else:
-            self.past.amend(here)
-            if place == Place(place.view):
-                if place.view == here.view and not here.scope:
+            self.nav.amend(current)
+            if location == Location(location.view):
+                if location.view == current.view and not current.scope:
                     return
-                place = self.past.of_view(place.view)
-            self.past.go(place)
-        self.show_place()
+                location = self.nav.last_in_view(location.view)
+            self.nav.go(location)
+        self.show_location()
 
     def back(self) -> None:
         """Out of the detail, then of a filter, then of faults only, then of a page or one level up."""
-        if self.give_up_entering():
+        if self.cancel_shell():
             return
         if self.on_detail:
             if self._shape.only_detail:
@@ -244,42 +248,42 @@ class MainScreen(Screen[None]):
                 self._reshape()
             self.page.focus_pane()
             return
-        here = self.place
-        if here.filter:
+        current = self.location
+        if current.filter:
             self.page.set_filter("")
-            self.past.amend(self.page.left)
+            self.nav.amend(self.page.current_location)
             self.chrome.footer()
             return
-        if here.faults:
-            self.go(replace(here, faults=False), replace=True)
+        if current.faults:
+            self.go(replace(current, faults=False), replace=True)
             return
         if self.page.marked:
             self.page.act("clear-marks", ())
             return
-        self.past.amend(here)
-        parent = self.past.parent()
+        self.nav.amend(current)
+        parent = self.nav.parent()
         if parent is not None:
-            self.past.go_up(parent)
-            self.show_place()
+            self.nav.go_up(parent)
+            self.show_location()
         else:
             self.hint("this is the top; " + self.keymap.key("quit") + " quits")
 
     def history(self, step: int) -> None:
         """Walks the places seen."""
-        self.filtering.end()
-        self.past.amend(self.place)
-        if self.past.walk(step) is None:
+        self.filter_input.end()
+        self.nav.amend(self.location)
+        if self.nav.walk(step) is None:
             self.hint("no earlier view" if step < 0 else "no later view")
             return
-        self.show_place()
+        self.show_location()
 
     def _open_tab(self, view: str) -> None:
         """A click on a tab."""
         if view == "more":
             names = [name for name, _ in tabs.MORE]
-            here = self.past.place.view
-            view = names[(names.index(here) + 1) % len(names)] if here in names else names[0]
-        self.go(Place(view))
+            current = self.nav.location.view
+            view = names[(names.index(current) + 1) % len(names)] if current in names else names[0]
+        self.go(Location(view))
 
     # Pages
 
@@ -293,21 +297,21 @@ class MainScreen(Screen[None]):
         """Page that is shown."""
         if self._state_page is not None and self._state_page.display:
             return self._state_page
-        return self.pages[page_id(self.past.place)]
+        return self.pages[page_id(self.nav.location)]
 
-    def _page_of(self, place: Place) -> Page:
+    def _page_of(self, location: Location) -> Page:
         """The page of a place, new where it was never shown."""
-        name = page_id(place)
+        name = page_id(location)
         page = self.pages.get(name)
         if page is None:
-            page = self.pages[name] = make_page(place, self.table_of)
+            page = self.pages[name] = make_page(location, self.table_of)
             page.shape = self._shape
         return page
 
-    def show_place(self) -> None:
+    def show_location(self) -> None:
         """Shows where ``past`` stands."""
-        place = self.past.place
-        page = self._page_of(place)
+        location = self.nav.location
+        page = self._page_of(location)
         self.dnet.gather_frames()
         with self.app.batch_update():
             for other in self.pages.values():
@@ -315,39 +319,39 @@ class MainScreen(Screen[None]):
                     other.close()
                     other.display = False
             if page.ready:
-                self._opened(page, place)
+                self._opened(page, location)
             elif not page.is_attached:
                 self.host.mount(page)
 
     def page_mounted(self, page: Page) -> None:
         """A new page can be shown now."""
-        if self.pages.get(page_id(self.past.place)) is page:
-            self._opened(page, self.past.place)
+        if self.pages.get(page_id(self.nav.location)) is page:
+            self._opened(page, self.nav.location)
 
-    def _opened(self, page: Page, place: Place) -> None:
-        if self.past.place.view != place.view or not page.ready:
+    def _opened(self, page: Page, location: Location) -> None:
+        if self.nav.location.view != location.view or not page.ready:
             return
         # Changes that came while the page was being made need no frame of their own.
-        self.moment = self.dnet.now()
+        self.ctx = self.dnet.now()
         self._show_state()
         if self.page is page:
             page.display = True
             page.adapt(self._shape)
-            page.open(self.past.place, self.moment)
-            self.filtering.again()
+            page.open(self.nav.location, self.ctx)
+            self.filter_input.reapply()
             if self.focused is None or page not in self.focused.ancestors:
                 page.focus_pane()
-        self.chrome.update(self.moment)
+        self.chrome.update(self.ctx)
         self.watch_soon()
 
     def _show_state(self) -> None:
         """A state without anything to show takes the place of the page, and gives it back."""
-        found = states.whole_screen(self.moment, self.session, self.size.width)
+        content = states.whole_screen(self.ctx, self.session, self.size.width)
         page = self._state_page
-        if found is None:
+        if content is None:
             if page is not None and page.display:
                 page.display = False
-                self.show_place()
+                self.show_location()
             return
         if page is None:
             page = self._state_page = StatePage()
@@ -355,14 +359,14 @@ class MainScreen(Screen[None]):
         for other in self.pages.values():
             other.display = False
         page.display = True
-        page.say(found)
+        page.show_state(content)
         page.focus_pane()
 
     # Frames
 
     def frame(self, frame: Frame) -> None:
         """A new state of the cluster."""
-        self.moment = frame.moment
+        self.ctx = frame.ctx
         changes = frame.changes
         if changes is None or changes.links:
             self._show_state()
@@ -370,17 +374,17 @@ class MainScreen(Screen[None]):
         if page.ready:
             page.frame(frame)
         self.chrome.frame(frame)
-        self.asking.looked()
-        self.box.again()
-        self.prompt_pane.again()
+        self.prompts.on_nodes_changed()
+        self.dialog.redraw()
+        self.prompt_pane.redraw()
         if self._watch_timer is None:
-            self._read_last_words()
+            self._read_last_logs()
 
     def tick(self, now: float) -> bool:
         """Time has passed; answers whether anything was drawn again."""
-        self.moment = replace(self.moment, now=now)
-        moved = self.chrome.tick(self.moment)
-        self.box.again()
+        self.ctx = replace(self.ctx, now=now)
+        moved = self.chrome.tick(self.ctx)
+        self.dialog.redraw()
         page = self.page
         if page is self._state_page:
             self._show_state()
@@ -390,7 +394,7 @@ class MainScreen(Screen[None]):
         """Tells the cluster what is on screen, once that rests."""
         if self._watch_timer is not None:
             self._watch_timer.stop()
-        self._watch_timer = self.set_timer(WATCH, self._watch_now)
+        self._watch_timer = self.set_timer(WATCH_DELAY, self._watch_now)
 
     def _watch_now(self) -> None:
         self._watch_timer = None
@@ -399,31 +403,31 @@ class MainScreen(Screen[None]):
             # Alarms tell of new containers whatever is shown.
             interest = replace(interest, kinds=interest.kinds | {Kind.CONTAINER})
         self.cluster.watch(self._change_flow.with_goals(interest) if self._change_flow is not None else interest)
-        self._read_last_words()
+        self._read_last_logs()
 
-    def _read_last_words(self) -> None:
+    def _read_last_logs(self) -> None:
         """Reads the end of the log of what failed and is described: of what was passed by, it is not read."""
-        key = self.page.left.cursor or next(iter(self.page.targets), None)
+        key = self.page.current_location.cursor or next(iter(self.page.targets), None)
         if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or self.page.pane == "log":
             return
         from tui.details.errors import described_failure
 
         task = described_failure(key, self.cluster.snapshot)
         if task is not None:
-            if self.last_words is None:
-                from tui.logs.last_words import LastWordsReader
+            if self.last_logs is None:
+                from tui.logs.last_lines import LastLinesReader
 
-                self.last_words = LastWordsReader(self.cluster, self._told_last_words)
-            self.last_words.want(task)
+                self.last_logs = LastLinesReader(self.cluster, self._on_last_logs)
+            self.last_logs.request(task)
 
-    def _told_last_words(self, task: Task) -> None:
-        self.moment = self.dnet.now()
+    def _on_last_logs(self, task: Task) -> None:
+        self.ctx = self.dnet.now()
         if self.page.ready:
-            self.page.frame(Frame(self.moment, Changes(keys=frozenset({task.key}))))
+            self.page.frame(Frame(self.ctx, Changes(keys=frozenset({task.key}))))
 
     def cursor_moved(self) -> None:
         """The page's cursor came to another object."""
-        self.past.amend(self.page.left)
+        self.nav.amend(self.page.current_location)
         self.chrome.footer()
         self.watch_soon()
 
@@ -458,12 +462,12 @@ class MainScreen(Screen[None]):
             self.set_class(name in self._shape.classes, name)
         for page in self.pages.values():
             page.shape = self._shape
-        current = self.pages.get(page_id(self.past.place))
+        current = self.pages.get(page_id(self.nav.location))
         if current is not None and current.ready and current.display:
             current.adapt(self._shape)
-            self.chrome.update(self.moment)
+            self.chrome.update(self.ctx)
         self.command.fit()
-        self.box.fit()
+        self.dialog.fit()
         self.prompt_pane.fit()
         if self._state_page is not None and self._state_page.display:
             self._show_state()
@@ -488,97 +492,115 @@ class MainScreen(Screen[None]):
         """Every key that no dialog has taken comes here first."""
         event.stop()
         event.prevent_default()
-        self.cluster.key_came()
+        self.cluster.on_key()
         if event.key == "escape" and self.toast.text:
             self.toast.hide()
             return
-        heard = self.hearing.hears(event)
-        if self.hearing.is_rest_of_answer():
+        accepted = self.input_guard.accepts(event)
+        if self.input_guard.is_rest_of_answer():
             return
-        if self.hearing.is_late_eof() and not self.typed_ahead.on:
+        if self.input_guard.is_late_eof() and not self.typed_ahead.active:
             self.hint("^d ignored: the shell or editor had already ended")
             return
-        self.toast.seen(event)
-        CAUSE.set(Cause(self.hearing.count, self.past.place))
-        if self.keymap.goes_through(event.key) and self.keymap.does(event.key, "quit"):
+        self.toast.dismiss_on_input(event)
+        KEY_ORIGIN.set(KeyOrigin(self.input_guard.count, self.nav.location))
+        if self.keymap.is_global(event.key) and self.keymap.is_bound_to(event.key, "quit"):
             self.press(event.key)
             return
-        if self.typed_ahead.on and not (heard and self.has_keys_elsewhere):
-            if event.key not in ("escape", "ctrl+c") or not self.give_up_entering():
+        if self.typed_ahead.active and not (accepted and self.has_keys_elsewhere):
+            if event.key not in ("escape", "ctrl+c") or not self.cancel_shell():
                 self.typed_ahead.key(event)
             return
-        if not heard and event.key not in ("escape", "ctrl+c"):
+        if not accepted and event.key not in ("escape", "ctrl+c"):
             self.hint("ignored: typed too soon after this opened")
             return
-        if event.key == "ctrl+c" and not self._asked:
+        if event.key == "ctrl+c" and not self._overlay_has_keys:
             self.hint(f"{self.keymap.key('quit')} quits")
             return
-        takers = (self.command.key, self.prompt_pane.key, self.box.key, self.filtering.key, self.page.takes)
-        if any(taker(event) for taker in takers):
+        handlers = (
+            self.command.key,
+            self.prompt_pane.key,
+            self.dialog.key,
+            self.filter_input.key,
+            self.page.consume_key,
+        )
+        if any(handler(event) for handler in handlers):
             return
         if self.page is self._state_page and self._state_page.key(event.key):
             return
         self.press(event.key)
 
     @property
-    def _asked(self) -> bool:
+    def _overlay_has_keys(self) -> bool:
         """Tells whether something over the page has the keys."""
-        return self.command.is_open or self.prompt_pane.is_open or self.box.has_keys
+        return self.command.is_open or self.prompt_pane.is_open or self.dialog.has_keys
 
     @property
     def has_keys_elsewhere(self) -> bool:
         """Tells whether something is being typed or answered, so that a box that opened now would take its keys."""
-        asked = self.prompt_pane.asked
-        prompted = asked is not None and asked.takes_keys
-        return self.command.is_open or prompted or self.box.has_keys or self.filtering.on or self.app.screen is not self
+        prompt = self.prompt_pane.prompt
+        prompted = prompt is not None and prompt.takes_keys
+        return (
+            self.command.is_open
+            or prompted
+            or self.dialog.has_keys
+            or self.filter_input.active
+            or self.app.screen is not self
+        )
 
     def on_paste(self, event: events.Paste) -> None:
         """Pasted text goes to the line being typed; a docker command anywhere else opens the command line."""
         event.stop()
-        self.toast.seen(event)
-        heard = self.hearing.hears(event)
-        if self.typed_ahead.on and not (heard and self.has_keys_elsewhere):
+        self.toast.dismiss_on_input(event)
+        accepted = self.input_guard.accepts(event)
+        if self.typed_ahead.active and not (accepted and self.has_keys_elsewhere):
             self.typed_ahead.paste(event.text)
             return
-        if not heard:
+        if not accepted:
             self.hint("ignored: typed too soon after this opened")
             return
-        takers = (self.command.paste, self.prompt_pane.paste, self.box.paste, self.filtering.paste, self.page.paste)
-        if any(taker(event.text) for taker in takers):
+        handlers = (
+            self.command.paste,
+            self.prompt_pane.paste,
+            self.dialog.paste,
+            self.filter_input.paste,
+            self.page.paste,
+        )
+        if any(handler(event.text) for handler in handlers):
             return
         from tui.actions.line.docker_lines import is_docker_text
-        from tui.actions.line.pasted_file import kept_compose
+        from tui.actions.line.pasted_file import save_pasted_compose
 
         text = event.text.strip()
-        if quoted_file := kept_compose(event.text):
+        if quoted_file := save_pasted_compose(event.text):
             self.edit_command(f"docker stack deploy --compose-file {quoted_file} ")
         elif text.startswith(":") or is_docker_text(text):
             self.edit_command(text.lstrip(": "))
         elif text.startswith("/") and self.page.filterable:
             self.edit_filter()
-            self.filtering.paste(event.text.lstrip()[1:])
+            self.filter_input.paste(event.text.lstrip()[1:])
         else:
             self.hint("pasted text runs no keys, only lines that begin with : or docker")
 
     def press(self, key: str) -> None:
         """Runs the action of a key, as if it was pressed."""
-        CAUSE.set(Cause(self.hearing.count, self.past.place))
+        KEY_ORIGIN.set(KeyOrigin(self.input_guard.count, self.nav.location))
         page = self.page
         targets = page.targets
         kind = targets[0].kind if targets else None
-        action = self.keymap.resolve(key, view=self.place.view, kind=kind, pane=page.pane)
+        action = self.keymap.resolve(key, view=self.location.view, kind=kind, pane=page.pane)
         if action is not None:
             self.run_action_spec(action)
         else:
-            self.hint(self.keymap.elsewhere(key, view=self.place.view, kind=kind))
+            self.hint(self.keymap.unbound_hint(key, view=self.location.view, kind=kind))
 
     def on_bar_clicked(self, message: Bar.Clicked) -> None:
         """A tab, a count or a key in the footer was clicked."""
         message.stop()
         name, _, rest = message.act.partition(":")
         if name == "key":
-            here = self.keymap.here(view=self.place.view, pane=self.page.pane)
-            pressed = next((one.keys[0] for one in here if one.keys and display(one.keys[0]) == rest), None)
+            actions = self.keymap.actions_in(view=self.location.view, pane=self.page.pane)
+            pressed = next((one.keys[0] for one in actions if one.keys and display(one.keys[0]) == rest), None)
             if pressed is not None:
                 self.press(pressed)
         elif name == "tab" or name in VIEWS:
@@ -586,38 +608,38 @@ class MainScreen(Screen[None]):
 
     # Words
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_message(self, text: str, *, bad: bool = False) -> None:
         """An outcome at the end of the tabs' row, or, ``bad``, a toast that stays until a key."""
         if bad:
-            self.toast.say(text)
+            self.toast.show_message(text)
         else:
-            self.chrome.say(text)
+            self.chrome.show_status(text)
 
     def hint(self, text: str) -> None:
         """Why nothing happened, or what is under way: where outcomes stand, but it is none."""
-        self.chrome.say(text, done=False)
+        self.chrome.show_status(text, done=False)
 
     def copy(self, text: str, what: str) -> None:
         """To the clipboard; says how far it came."""
         self.app.copy_to_clipboard(text)
         if self.app.is_headless:  # there is no terminal
-            self.say(f"copied {what}".strip())
+            self.show_message(f"copied {what}".strip())
         else:
-            self.begin(self._copied(text, what), "copy")
+            self.start_task(self._copied(text, what), "copy")
 
     async def _copied(self, text: str, what: str) -> None:
-        said = await copied(text, what, os.environ)
-        self.chrome.say(said, done=said.startswith("copied"))
+        message = await copy_and_report(text, what, os.environ)
+        self.chrome.show_status(message, done=message.startswith("copied"))
 
     def edit_command(self, text: str) -> None:
         """Opens the command line."""
-        self.filtering.end()
+        self.filter_input.end()
         self.command.open(text)
 
     def edit_filter(self) -> None:
         """The cursor goes into the title rule."""
         if self.page.filterable:
-            self.filtering.begin(self.place.filter)
+            self.filter_input.start(self.location.filter)
         else:
             self.hint("nothing to filter here")
 
@@ -630,29 +652,29 @@ class MainScreen(Screen[None]):
         if self.opening_shell:
             self.hint("a shell is being opened; esc cancels")
             return
-        self.typed_ahead.begin()
-        self._entering = self.begin(run_shell(self.dnet, key, request), "shell")
+        self.typed_ahead.start()
+        self._shell_task = self.start_task(run_shell(self.dnet, key, request), "shell")
 
     @property
     def opening_shell(self) -> bool:
         """Tells whether a shell is being opened, or has the terminal; not to what opens it, which may have to ask."""
-        entering = self._entering
-        return entering is not None and not entering.done() and entering is not asyncio.current_task()
+        task = self._shell_task
+        return task is not None and not task.done() and task is not asyncio.current_task()
 
-    def give_up_entering(self) -> bool:
+    def cancel_shell(self) -> bool:
         """Does not wait any more for the connection that a shell needs; ``False`` where none is waited for."""
-        if self._entering is None or self._entering.done():
+        if self._shell_task is None or self._shell_task.done():
             return False
-        self._entering.cancel()
-        self._entering = None
+        self._shell_task.cancel()
+        self._shell_task = None
         self.hint("given up")
         return True
 
-    def choose_replica(self, key: Key, choice: Sequence[Entrance], request: ExecRequest) -> None:
+    def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         """Asks in a box."""
         from tui.screens.picker import ReplicaPicker
 
-        self.box.open(ReplicaPicker(self, key, choice, request))
+        self.dialog.open(ReplicaPicker(self, key, choice, request))
 
     def call(self, name: str, *arguments: str) -> None:
         """Runs an act by its name: one of the screen, else of the box or page on it."""
@@ -662,25 +684,25 @@ class MainScreen(Screen[None]):
             return
         if name not in CALLED:
             raise LookupError(f"no act {name}")
-        over = self.box.content
-        if not ((over is not None and over.act(name)) or self.page.act(name, arguments)):
+        dialog = self.dialog.content
+        if not ((dialog is not None and dialog.act(name)) or self.page.act(name, arguments)):
             self.hint("that does nothing here")
 
     def _own_acts(self) -> dict[str, Callable[[Sequence[str]], None]]:
         return {
             "detail-size": lambda _: self.cycle_detail(),
             "palette": lambda _: self._palette(),
-            "last-view": lambda _: self._last(),
+            "last-view": lambda _: self._go_to_last_view(),
             "quit": lambda _: self.leave(),
             "refresh": lambda _: self._refresh(),
-            "theme": lambda words: self.dnet.use_theme(words[0] if words else ""),
-            "context": lambda words: self.dnet.use_context(words[0] if words else ""),
+            "theme": lambda args: self.dnet.use_theme(args[0] if args else ""),
+            "context": lambda args: self.dnet.use_context(args[0] if args else ""),
             "demo": lambda _: self.dnet.use_demo(),
             "node-try": self._try_nodes,
             "node-keys": self._host_keys,
             "forward": self._forward,
-            "copy-files": lambda words: self._copy_files(*words),
-            "question": lambda _: self.asking.next(),
+            "copy-files": lambda args: self._copy_files(*args),
+            "question": lambda _: self.prompts.open_next(),
             "alarm-go": lambda _: self.alarms.go(),
         }
 
@@ -689,25 +711,25 @@ class MainScreen(Screen[None]):
         if nodes is None:
             return
         for node_id in node_ids:
-            self.asking.cause(node_id)
-            self.begin(nodes.try_again(node_id), "try")
+            self.prompts.expect_login(node_id)
+            self.start_task(nodes.try_again(node_id), "try")
         names = [name_of(self.cluster.snapshot, Key(Kind.NODE, node_id)) for node_id in node_ids]
-        self.hint(f"trying {listing(names, most=3)}")
+        self.hint(f"trying {listing(names, max_items=3)}")
 
     def _host_keys(self, node_ids: Sequence[str]) -> None:
-        from tui.screens.questions import KeysContent
+        from tui.screens.questions import HostKeysDialog
 
         node = self.cluster.snapshot.nodes.get(node_ids[0]) if node_ids else None
         if node is not None:
-            self.box.open(KeysContent(self, node))
+            self.dialog.open(HostKeysDialog(self, node))
 
     @property
-    def alarms(self) -> AlarmWatch:
+    def alarms(self) -> AlarmWatcher:
         """The alarms of this session."""
         if self._alarms is None:
-            from tui.screens.alarms import AlarmWatch
+            from tui.screens.alarms import AlarmWatcher
 
-            self._alarms = AlarmWatch(self)
+            self._alarms = AlarmWatcher(self)
         return self._alarms
 
     def watch_alarms(self) -> None:
@@ -735,9 +757,9 @@ class MainScreen(Screen[None]):
     @property
     def copying(self) -> Sequence[str]:
         """What is being copied now."""
-        return [copy.words for copy in self._copies.going] if self._copies is not None else ()
+        return [copy.label for copy in self._copies.running] if self._copies is not None else ()
 
-    async def end_copies(self) -> None:
+    async def cancel_copies(self) -> None:
         """Ends copies, and waits until nothing half done is left of them."""
         if self._copies is not None:
             await self._copies.close()
@@ -745,15 +767,15 @@ class MainScreen(Screen[None]):
     def _copy_files(self, kind: str, id: str, name: str, path: str, local: str, into: str, *flags: str) -> None:
         from tui.actions.copy_line import CopyLine
 
-        if into and self.asks_first(lambda: self._copy_files(kind, id, name, path, local, into, *flags)):
+        if into and self.defer_until_confirmed(lambda: self._copy_files(kind, id, name, path, local, into, *flags)):
             return
         self.hint(f"copying {path if not into else local}")
-        self.copies.begin(Key(Kind(kind), id), CopyLine(name, path, local, bool(into), "-L" in flags, "-a" in flags))
+        self.copies.start(Key(Kind(kind), id), CopyLine(name, path, local, bool(into), "-L" in flags, "-a" in flags))
 
-    def _forward(self, words: Sequence[str]) -> None:
+    def _forward(self, args: Sequence[str]) -> None:
         from tui.screens.forwarding import forward
 
-        self.begin(forward(self, *words), "forward")
+        self.start_task(forward(self, *args), "forward")
 
     def _palette(self) -> None:
         from textual.command import CommandPalette
@@ -761,8 +783,8 @@ class MainScreen(Screen[None]):
         if not CommandPalette.is_open(self.app):
             self.app.push_screen(CommandPalette(placeholder="Find an action or a name", id="--command-palette"))
 
-    def _last(self) -> None:
-        last = self.past.last
+    def _go_to_last_view(self) -> None:
+        last = self.nav.last
         if last is None:
             self.hint("no earlier view")
             return
@@ -780,67 +802,67 @@ class MainScreen(Screen[None]):
         return ActionContext(
             ui=self,
             snapshot=self.cluster.snapshot,
-            place=self.place,
+            location=self.location,
             targets=self.page.targets,
             arguments=arguments,
-            nothing=self.page.nothing,
-            among=self.page.among,
+            no_target_reason=self.page.no_target_reason,
+            candidates=self.page.candidates,
         )
 
     def run_action_spec(self, action: ActionSpec, context: ActionContext | None = None) -> None:
         """Runs an action where it applies; else says why not. Its errors are said, never raised."""
         context = context or self.context()
-        answer = True if action.id == "back" else verdict(action, context)
+        allowed = True if action.id == "back" else availability(action, context)
         blind = self.typed_blind or self.dnet.behind
-        if answer is True and blind and action.changes and action.kinds and context.targets:
-            answer = "it was typed before the list was shown; press it again"
-            self.hearing.interrupt()
-        if answer is not True:
-            loading = self.moment.snapshot.listed.keys() - context.snapshot.listed.keys()
+        if allowed is True and blind and action.changes and action.kinds and context.targets:
+            allowed = "it was typed before the list was shown; press it again"
+            self.input_guard.interrupt()
+        if allowed is not True:
+            loading = self.ctx.snapshot.listed.keys() - context.snapshot.listed.keys()
             if any(target.kind in loading for target in context.targets):
-                answer = "the list is still loading; press it again"
+                allowed = "the list is still loading; press it again"
             if action.changes:
-                self.say(f"{action.title}: {answer}", bad=True)
+                self.show_message(f"{action.title}: {allowed}", bad=True)
             else:
-                self.hint(f"{action.title}: {answer}")
+                self.hint(f"{action.title}: {allowed}")
             if action.id in SHELLS:
-                self._typed_for_none()
+                self._drop_shell_input()
             return
-        if action.changes and self.asks_first(lambda: self.run_action_spec(action, context)):
+        if action.changes and self.defer_until_confirmed(lambda: self.run_action_spec(action, context)):
             if action.id in SHELLS:
-                self._typed_for_none()
+                self._drop_shell_input()
             return
         try:
             result = action.run(context)
         except Exception as error:
-            self.failed(action.title, error)
+            self.report_error(action.title, error)
             return
         if inspect.isawaitable(result):
-            self.begin(self._awaited(action, result))
+            self.start_task(self._await_action(action, result))
         if action.id in SHELLS:
-            self._typed_for_none()
+            self._drop_shell_input()
 
-    def asks_first(self, again: Callable[[], object]) -> bool:
+    def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
         """Tells whether a change has to wait for the question on the missing configuration; a yes calls ``again``."""
         if not self.config_missing or self.session.demo or self.readonly:
             return False
         from tui.screens.no_config import confirm
 
-        self.begin(confirm(self, again))
+        self.start_task(confirm(self, retry))
         return True
 
-    def _typed_for_none(self) -> None:
+    def _drop_shell_input(self) -> None:
         """Drops what is typed for a shell that is not being opened."""
-        if not self.opening_shell and not self.box.has_keys:
-            self.hearing.interrupt()
+        if not self.opening_shell and not self.dialog.has_keys:
+            self.input_guard.interrupt()
 
-    async def _awaited(self, action: ActionSpec, work: Awaitable[None]) -> None:
+    async def _await_action(self, action: ActionSpec, work: Awaitable[None]) -> None:
         try:
             await work
         except Exception as error:
-            self.failed(action.title, error)
+            self.report_error(action.title, error)
 
-    def begin(self, work: Coroutine[Any, Any, None], what: str = "it") -> asyncio.Task[None]:
+    def start_task(self, work: Coroutine[Any, Any, None], what: str = "it") -> asyncio.Task[None]:
         """Work that goes on by itself; what goes wrong in it is said."""
         task = asyncio.create_task(work, name=what)
         _running.add(task)
@@ -850,15 +872,15 @@ class MainScreen(Screen[None]):
     def _done(self, task: asyncio.Task[None]) -> None:
         _running.discard(task)
         if not task.cancelled() and (error := task.exception()) is not None:
-            self.failed(task.get_name(), error)
+            self.report_error(task.get_name(), error)
 
-    def failed(self, what: str, error: BaseException) -> None:
+    def report_error(self, what: str, error: BaseException) -> None:
         """Says that something went wrong, and keeps the whole story in the log."""
         if isinstance(error, BackendError):
-            self.say(f"{what}: {error}" + (f" {error.hint}" if error.hint else ""), bad=True)
+            self.show_message(f"{what}: {error}" + (f" {error.hint}" if error.hint else ""), bad=True)
             return
         _log.error("%s failed", what, exc_info=error)
-        self.say(f"{what} failed: {error or type(error).__name__}. The log has the details.", bad=True)
+        self.show_message(f"{what} failed: {error or type(error).__name__}. The log has the details.", bad=True)
 
     # Changes
 
@@ -868,7 +890,7 @@ class MainScreen(Screen[None]):
         if self._change_flow is None:
             from tui.screens.change.flow import ChangeFlow
 
-            self._change_flow = ChangeFlow(self, self._underway)
+            self._change_flow = ChangeFlow(self, self._active_changes)
         return self._change_flow
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
@@ -877,11 +899,11 @@ class MainScreen(Screen[None]):
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
         """Asks for the rest of a change."""
-        from tui.screens.change.boxes import open_prompt
+        from tui.screens.change.dialogs import open_prompt
 
         open_prompt(self, what, keys, label)
 
     def leave(self) -> None:
         """Ends the program; where a change is under way or a form half filled, asks first."""
-        if not ask_to_leave(self, self._underway):
+        if not confirm_quit(self, self._active_changes):
             self.app.exit()

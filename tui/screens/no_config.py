@@ -11,8 +11,8 @@ from tui.screens.yes_no import YesNo
 
 async def confirm(screen: ScreenUi, proceed: Callable[[], object]) -> None:
     """Asks whether to make changes without guards. After a yes it proceeds, and is not asked again."""
-    sentences = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
-    if await YesNo.answered(screen, "Make changes without your guards?", sentences, "continues without them"):
+    messages = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
+    if await YesNo.ask(screen, "Make changes without your guards?", messages, "continues without them"):
         screen.config_missing = False
         proceed()
     else:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from backends.files.writing import Confirm, Declined, Overwrite
-from tui.screens.box import Button, Content
-from tui.screens.change.plan_box import TypedWord
+from tui.screens.change.plan_dialog import TypedWord
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
 
@@ -20,20 +20,20 @@ def confirm_on(screen: ScreenUi, name: str) -> Confirm:
     async def confirm(overwrite: Overwrite) -> None:
         if not production and not overwrite.risk:
             return
-        if not await screen.asking.confirmed(
-            lambda answer: OverwriteQuestion(screen, overwrite, name, production, answer)
+        if not await screen.prompts.confirmed(
+            lambda answer: OverwriteDialog(screen, overwrite, name, production, answer)
         ):
             raise Declined("The overwrite was not confirmed.")
 
     return confirm
 
 
-class OverwriteQuestion(Content):
+class OverwriteDialog(Dialog):
     """Cancel has the focus; in production the container's name is typed first."""
 
     docked = False
     tone = "warn"
-    does = "overwrites"
+    confirm_label = "overwrites"
 
     def __init__(
         self, screen: ScreenUi, overwrite: Overwrite, name: str, production: bool, answer: Callable[[bool], None]
@@ -49,10 +49,10 @@ class OverwriteQuestion(Content):
     def note(self) -> str:
         return "nothing has been changed yet"
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
-        return [((row, ""),) for text in self._overwrite.sentences(self._name) for row in wrap(text, cells)]
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        return [((row, ""),) for text in self._overwrite.messages(self._name) for row in wrap(text, cells)]
 
-    def foot(self, moment: Moment, cells: int) -> Sequence[Line]:
+    def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         return (BLANK, self._typed.row(self.at == 0)) if self._typed is not None else ()
 
     def buttons(self) -> Sequence[Button]:
@@ -60,21 +60,21 @@ class OverwriteQuestion(Content):
         return (Button("Cancel", "cancel"), Button("Overwrite", "go") if ready else Button("(Overwrite)", "closed"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancels"), *((("enter", self.does),) if self.at < self.fields else ()))
+        return (("esc", "cancels"), *((("enter", self.confirm_label),) if self.at < self.fields else ()))
 
     def press(self, key: str, character: str | None) -> bool:
         if self._typed is None or self.at > 0:
             return False
         if key == "enter":
-            self.chosen(self.buttons()[1].act)
+            self.on_button(self.buttons()[1].act)
         else:
             self._typed.press(key, character)
         return True
 
-    def chosen(self, act: str) -> None:
+    def on_button(self, act: str) -> None:
         if act == "closed":
             self._screen.hint(f"type {self._name} first")
             self.at = 0
             return
-        self._screen.box.close()
+        self._screen.dialog.close()
         self._answer(act == "go")

@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 
 from textual import events
 
-from tui.actions.keys.footer import own_footer
-from tui.actions.keys.own import is_typed
+from tui.actions.keys.footer import mode_footer
+from tui.actions.keys.modes import is_typed
 from tui.actions.spec import ActionSpec
 from tui.screens.page import Page
 from tui.text.span import Line
@@ -29,25 +29,25 @@ class OwnKeysPage(Page):
         """A key that is no action of its modes; ``False`` leaves it to those that hold everywhere."""
         return False
 
-    def pressed(self) -> None:
+    def after_key(self) -> None:
         """A key was taken: draws what may differ."""
 
-    def takes(self, event: events.Key) -> bool:
+    def consume_key(self, event: events.Key) -> bool:
         """The keys of its modes, then typing."""
         screen = self.ui
         keymap = screen.keymap
-        if keymap.goes_through(event.key):
+        if keymap.is_global(event.key):
             return False
         action = keymap.own.find(event.key, self.modes)
         if action is not None and self.wants(action):
             screen.run_action_spec(action)
-        elif self.typing and event.key == "escape" and not keymap.does("escape", "back"):
+        elif self.typing and event.key == "escape" and not keymap.is_bound_to("escape", "back"):
             screen.back()  # the way back may be on a character now, and nobody is to be kept in here
         else:
-            leaves = self.typing and not is_typed(event.key) and keymap.does(event.key, "back")
+            leaves = self.typing and not is_typed(event.key) and keymap.is_bound_to(event.key, "back")
             if leaves or not self.type_key(event.key, event.character):
                 return False
-        self.pressed()
+        self.after_key()
         return True
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
@@ -58,24 +58,24 @@ class OwnKeysPage(Page):
         own()
         return True
 
-    def own_row(
+    def mode_footer(
         self,
         width: int,
         *,
-        words: Mapping[str, str] | None = None,
+        labels: Mapping[str, str] | None = None,
         without: frozenset[str] = frozenset(),
         leave: str = "back",
     ) -> Line:
         """The last row: the keys of its modes; see :func:`tui.actions.keys.footer.own_footer`."""
         screen = self.ui
         unwanted = {action.id for action in screen.keymap.own.of(self.modes) if not self.wants(action)}
-        return own_footer(
+        return mode_footer(
             screen.keymap,
             screen.context(),
             width,
             self.modes,
             typed=self.typing,
-            words=words,
+            labels=labels,
             without=without | unwanted,
             leave=leave,
         )

@@ -20,10 +20,10 @@ from backends.model import Key
 from tui.bridge import Frame
 from tui.frame.layout import Layout
 from tui.frame.line_edit import LineEdit
-from tui.places import Place
-from tui.screens.panes import Plan, PlannedLayout
+from tui.locations import Location
+from tui.screens.panes import LayoutPlan, PlannedLayout
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ class Page(Widget):
     def __init__(self, page_id: str) -> None:
         super().__init__(id=f"page-{page_id}")
         self.page_id = page_id
-        self.place = Place(page_id)
+        self.location = Location(page_id)
         self._planned: PlannedLayout | None = None
 
     @property
@@ -56,11 +56,11 @@ class Page(Widget):
         """The planned layout where there is one: styles take layouts by name only."""
         return self._planned or super().layout
 
-    def lay_out(self, plan: Plan) -> None:
+    def lay_out(self, plan: LayoutPlan) -> None:
         """Places the widgets of the page by a function of its size; see ``tui.screens.panes``."""
         self._planned = PlannedLayout(plan)
 
-    def divide(self) -> None:
+    def relayout(self) -> None:
         """The plan gives other places for the same size: asks for them. Textual forgets the arrangement it keeps of
         a widget when one of its children wants a layout, not when the widget itself does."""
         for child in self.children[:1]:
@@ -78,9 +78,9 @@ class Page(Widget):
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
+    def open(self, location: Location, ctx: RenderContext) -> None:
         """Shows a place; called each time it becomes visible, also with the place it had before."""
-        self.place = place
+        self.location = location
 
     def frame(self, frame: Frame) -> None:
         """A new state; only while it is visible."""
@@ -105,14 +105,14 @@ class Page(Widget):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Modes that it is in, of ``tui.actions.keys.own``: their keys come before all others, those of the most exact
+        """Modes that it is in, of ``tui.actions.keys.modes``: their keys come before all others, those of the most exact
         first."""
         return ()
 
     @property
-    def left(self) -> Place:
+    def current_location(self) -> Location:
         """The place as it is now, with cursor, order and filter: what coming back shows."""
-        return self.place
+        return self.location
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -125,22 +125,22 @@ class Page(Widget):
         return False
 
     @property
-    def among(self) -> Sequence[Key]:
+    def candidates(self) -> Sequence[Key]:
         """The marked objects, else all that are shown."""
         return ()
 
     @property
-    def half_filled(self) -> str:
+    def unsent_warning(self) -> str:
         """Sentence about what is being typed and was not sent, with what becomes of it; empty where nothing is."""
         return ""
 
     @property
-    def nothing(self) -> str:
+    def no_target_reason(self) -> str:
         """Why there are no targets, as a sentence part."""
         return "no row is under the cursor"
 
     @property
-    def left_out(self) -> str:
+    def skipped_note(self) -> str:
         """Sentence about marked objects that are not among the targets; empty where there are none."""
         return ""
 
@@ -177,7 +177,7 @@ class Page(Widget):
         """Its own last row; ``None`` shows the keys of the focused pane."""
         return None
 
-    def takes(self, event: events.Key) -> bool:
+    def consume_key(self, event: events.Key) -> bool:
         """Takes a key before it is an action's: pages on which one types."""
         return False
 
@@ -185,7 +185,7 @@ class Page(Widget):
         """Takes pasted text: pages on which one types."""
         return False
 
-    def causes(self, question: Question) -> bool:
+    def expects_question(self, question: Question) -> bool:
         """Tells whether the page has just caused a question of SSH: it opens at once then."""
         return False
 

@@ -13,9 +13,9 @@ from textual.command import DiscoveryHit, Hit, Hits, Provider
 from textual.content import Content
 
 from backends.model import Key
-from tui.actions.keys.keymap import verdict
+from tui.actions.keys.keymap import availability
 from tui.actions.keys.names import display
-from tui.actions.line.command import NAMED, Command, LineContext, parse
+from tui.actions.line.command import NAMED, LineContext, ParsedCommand, parse
 from tui.actions.objects import names
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.screens.protocol import ScreenUi
@@ -25,14 +25,14 @@ if TYPE_CHECKING:
     from tui.app import DnetApp
 
 #: Objects that one search shows at most: Textual takes 0.3 ms to score and lay out each.
-_MOST = 30
+_MAX_RESULTS = 30
 
 
-class Everything(Provider):
+class PaletteProvider(Provider):
     """Actions that apply where one is, and everything that has a name."""
 
-    def __init__(self, *arguments: Any, **more: Any) -> None:
-        super().__init__(*arguments, **more)
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
         self._context = self._main.context()
         """Context of actions: the row under the cursor when the palette was opened."""
 
@@ -41,28 +41,28 @@ class Everything(Provider):
         return cast("DnetApp", self.app).main
 
     @property
-    def _now(self) -> ActionContext:
+    def _current_context(self) -> ActionContext:
         return replace(self._context, snapshot=self._main.cluster.snapshot)
 
     def _run(self, action: ActionSpec) -> None:
-        self._main.run_action_spec(action, self._now)
+        self._main.run_action_spec(action, self._current_context)
 
     def _actions(self) -> Iterator[ActionSpec]:
-        main, context = self._main, self._now
+        main, context = self._main, self._current_context
         kind = context.target.kind if context.target else None
         own = main.keymap.own.of(main.page.modes)
-        yield from (action for action in own if verdict(action, context) is True)
-        for action in main.keymap.here(view=context.place.view, kind=kind, pane="list"):
+        yield from (action for action in own if availability(action, context) is True)
+        for action in main.keymap.actions_in(view=context.location.view, kind=kind, pane="list"):
             if action.group in ("List", "Panes") or action.id == "palette":
                 continue
-            if verdict(action, context) is True:
+            if availability(action, context) is True:
                 yield action
 
     async def discover(self) -> Hits:
         """All actions, before anything is typed."""
         for action in self._actions():
             yield DiscoveryHit(
-                Content(_shown(action)),
+                Content(_label(action)),
                 partial(self._run, action),
                 text=action.title,
                 help=clean(action.help),
@@ -74,7 +74,7 @@ class Everything(Provider):
         for action in self._actions():
             text = f"{action.title} {action.verb}".strip()
             if (score := matcher.match(text)) > 0:
-                yield Hit(score, Content(_shown(action)), partial(self._run, action), help=clean(action.help))
+                yield Hit(score, Content(_label(action)), partial(self._run, action), help=clean(action.help))
         for rank, (name, key) in enumerate(closest(query, names(self._main.cluster.snapshot, NAMED))):
             # Textual's matcher tries every placement of scattered letters: seconds, for a name with a row of zeros.
             score = 0.9 * matcher.match(name) if query.lower() in name.lower() else 1 / (rank + 1)
@@ -83,12 +83,12 @@ class Everything(Provider):
 
     def _open(self, key: Key, name: str) -> None:
         main = self._main
-        known = LineContext(main.keymap, main, main.cluster.snapshot, main.place, (key,), main.tables)
-        command = parse("open", known)
-        if isinstance(command, Command):
+        line_context = LineContext(main.keymap, main, main.cluster.snapshot, main.location, (key,), main.tables)
+        command = parse("open", line_context)
+        if isinstance(command, ParsedCommand):
             main.run_action_spec(command.action, command.context)
         else:
-            main.say(command, bad=True)
+            main.show_message(command, bad=True)
 
 
 def closest(query: str, named: Iterable[tuple[str, Key]]) -> list[tuple[str, Key]]:
@@ -96,10 +96,10 @@ def closest(query: str, named: Iterable[tuple[str, Key]]) -> list[tuple[str, Key
     then the shortest."""
     query = query.lower()
     fits = re.compile("".join(f"[^{letter}]*+{letter}" for letter in map(re.escape, query))).match
-    found = [one for one in named if fits(one[0].lower())]
-    return heapq.nsmallest(_MOST, found, key=lambda one: (query not in one[0].lower(), len(one[0])))
+    matches = [one for one in named if fits(one[0].lower())]
+    return heapq.nsmallest(_MAX_RESULTS, matches, key=lambda one: (query not in one[0].lower(), len(one[0])))
 
 
-def _shown(action: ActionSpec) -> str:
+def _label(action: ActionSpec) -> str:
     key = display(action.keys[0]) if action.keys else f":{action.verb}" if action.verb else ""
     return f"{action.title}  {key}"

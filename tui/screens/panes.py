@@ -12,7 +12,7 @@ from tui.frame.layout import Area
 from tui.widgets.rule import TitleRule
 
 #: Gives regions by widget id for a size; a widget without one is not shown.
-Plan = Callable[[int, int], Mapping[str, Region]]
+LayoutPlan = Callable[[int, int], Mapping[str, Region]]
 
 
 class PlannedLayout(Layout):
@@ -20,7 +20,7 @@ class PlannedLayout(Layout):
 
     name = "planned"
 
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self, plan: LayoutPlan) -> None:
         self._plan = plan
 
     def arrange(self, parent: Widget, children: list[Widget], size: Size, greedy: bool = True) -> list[WidgetPlacement]:

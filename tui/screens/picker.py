@@ -6,76 +6,76 @@ from collections.abc import Callable, Sequence
 
 from backends.api import ExecRequest
 from backends.model import Key, Kind, Snapshot
-from tui.actions.entering import Entrance, entrances, left_out, unread
+from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas, tasks_unlisted
 from tui.actions.objects import name_of
-from tui.details.picker import equal_line, picker_rows
-from tui.screens.box import Button, Content
+from tui.details.picker import equivalent_command_rows, picker_rows
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import plural
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
 
 #: Replicas that cannot be entered of which the reason is said.
-_LEFT = 3
+_MAX_SKIPPED = 3
 
 
-class ReplicaPicker(Content):
+class ReplicaPicker(Dialog):
     """Slot, state, node, address and how the node is reached; the best is under the cursor."""
 
     docked = False
-    confirms, does = "open", "opens"
+    confirm_act, confirm_label = "open", "opens"
 
-    def __init__(self, screen: ScreenUi, key: Key, choice: Sequence[Entrance], request: ExecRequest) -> None:
+    def __init__(self, screen: ScreenUi, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         super().__init__()
         self._screen, self._key, self._choice, self._request = screen, key, tuple(choice), request
         self._row = 0
         """The replica under the cursor; -1 where that is gone, until another is chosen."""
-        self._gone = ""
+        self._missing_message = ""
         """Sentence about a replica that is gone."""
         self._seen: Snapshot | None = None
         self._why = ""
         """Why there is no replica to choose."""
 
     def title(self) -> str:
-        name = name_of(self._screen.moment.snapshot, self._key)
+        name = name_of(self._screen.ctx.snapshot, self._key)
         return f"Shell into {name}" if self._request.tools is None else f"Shell with tools in the network of {name}"
 
     def note(self) -> str:
         count = len(self._choice)
         return f"{plural(count, 'replica')} run{'s' if count == 1 else ''}" if count else ""
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
-        self._look(moment)
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        self._update_choices(ctx)
         if not self._choice:
             return [
                 BLANK,
-                (("reading where it runs" if unread(moment.snapshot, self._key) else f"{self._why}.", "muted"),),
+                (("reading where it runs" if tasks_unlisted(ctx.snapshot, self._key) else f"{self._why}.", "muted"),),
             ]
-        rows = picker_rows(self._choice, self._row, moment, cells)
-        left = left_out(moment.snapshot, self._key, self._choice, reaching=moment.reaching)
-        more = [((text, "muted"),) for why in left[:_LEFT] for text in wrap(why, cells, limit=2)]
+        rows = picker_rows(self._choice, self._row, ctx, cells)
+        skipped = skipped_replicas(ctx.snapshot, self._key, self._choice, can_connect=ctx.ssh_enabled)
+        more = [((text, "muted"),) for why in skipped[:_MAX_SKIPPED] for text in wrap(why, cells, limit=2)]
         if self._row < 0:
-            return [BLANK, *rows, *more, BLANK, ((self._gone, "warn"),)]
+            return [BLANK, *rows, *more, BLANK, ((self._missing_message, "warn"),)]
         if self._request.tools is not None:
             return [BLANK, *rows, *more]
-        return [BLANK, *rows, *more, BLANK, *equal_line(self._choice[self._row], moment, cells)]
+        return [BLANK, *rows, *more, BLANK, *equivalent_command_rows(self._choice[self._row], ctx, cells)]
 
-    def _look(self, moment: Moment) -> None:
+    def _update_choices(self, ctx: RenderContext) -> None:
         """Looks anew where it runs; the cursor stays on its replica."""
-        if moment.snapshot is self._seen:
+        if ctx.snapshot is self._seen:
             return
-        self._seen = moment.snapshot
-        found = entrances(moment.snapshot, self._key, reaching=moment.reaching)
+        self._seen = ctx.snapshot
+        targets = exec_targets(ctx.snapshot, self._key, can_connect=ctx.ssh_enabled)
         before = self._choice[self._row] if self._choice and self._row >= 0 else None
-        self._choice = () if isinstance(found, str) else found
+        self._choice = () if isinstance(targets, str) else targets
         if before is not None:
-            self._take(lambda one: one.is_same(before), f"{before.name} is gone; choose another.")
-        self._why = found if isinstance(found, str) else ""
+            self._select(lambda one: one.is_same(before), f"{before.name} is gone; choose another.")
+        self._why = targets if isinstance(targets, str) else ""
 
-    def _take(self, wanted: Callable[[Entrance], bool], gone: str) -> None:
-        self._row = next((i for i, one in enumerate(self._choice) if wanted(one)), -1)
-        self._gone = gone if self._row < 0 else ""
+    def _select(self, matches: Callable[[ExecTarget], bool], missing_message: str) -> None:
+        self._row = next((i for i, one in enumerate(self._choice) if matches(one)), -1)
+        self._missing_message = missing_message if self._row < 0 else ""
 
     def buttons(self) -> Sequence[Button]:
         return (Button("Open shell", "open"), Button("Cancel", "cancel"))
@@ -94,20 +94,20 @@ class ReplicaPicker(Content):
         elif key in ("home", "g", "end", "G"):
             self._row = 0 if key in ("home", "g") else len(self._choice) - 1
         elif key == "X" and self._request.tools is None:
-            self._screen.box.close()
-            self._screen.edit_command(f"all {name_of(self._screen.moment.snapshot, self._key)} -- ")
+            self._screen.dialog.close()
+            self._screen.edit_command(f"all {name_of(self._screen.ctx.snapshot, self._key)} -- ")
         elif character and character.isdigit():
-            self._take(lambda one: str(one.slot) == character, f"There is no replica {character}; choose another.")
+            self._select(lambda one: str(one.slot) == character, f"There is no replica {character}; choose another.")
         else:
             return False
         return True
 
-    def chosen(self, act: str) -> None:
+    def on_button(self, act: str) -> None:
         if act == "open" and (not self._choice or self._row < 0):
             return
-        self._screen.box.close()
+        self._screen.dialog.close()
         if act == "open":
             self._screen.run_shell(self._choice[self._row].key, self._request)
 
-    def stands(self, moment: Moment) -> bool:
-        return self._key.kind is not Kind.SERVICE or self._key.id in moment.snapshot.services
+    def is_relevant(self, ctx: RenderContext) -> bool:
+        return self._key.kind is not Kind.SERVICE or self._key.id in ctx.snapshot.services

@@ -16,7 +16,7 @@ from tui.text.span import Line, line
 from tui.widgets.bar import Bar
 
 
-class Asked:
+class Prompt:
     """Question of a prompt: its rows and its keys."""
 
     takes_keys = True
@@ -38,7 +38,7 @@ class Asked:
         """For the last row."""
         return ()
 
-    def escapes(self) -> str:
+    def escape_label(self) -> str:
         """Says what ``esc`` does, for the last row."""
         return "cancel"
 
@@ -48,76 +48,76 @@ class Asked:
     def paste(self, text: str) -> None:
         """Pasted text."""
 
-    def left(self) -> None:
+    def on_dismiss(self) -> None:
         """``esc``, or something else is asked instead."""
 
 
-class Prompt(RowsAbove):
+class PromptPane(RowsAbove):
     """Shows one question at a time."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
-        self.asked: Asked | None = None
+        self.prompt: Prompt | None = None
 
     @property
     def is_open(self) -> bool:
         """Tells whether something is asked."""
-        return self.asked is not None
+        return self.prompt is not None
 
-    def open(self, asked: Asked) -> None:
+    def open(self, prompt: Prompt) -> None:
         """Asks."""
-        if self.asked is not None and self.asked.takes_keys:
-            self.asked.left()
-        self.asked = asked
-        self.again()
+        if self.prompt is not None and self.prompt.takes_keys:
+            self.prompt.on_dismiss()
+        self.prompt = prompt
+        self.redraw()
 
     def close(self) -> None:
         """Gives the rows and the keys back."""
-        if self.asked is not None:
-            self.asked = None
+        if self.prompt is not None:
+            self.prompt = None
             self.hide()
 
     def leave(self) -> None:
         """Closes it unanswered."""
-        asked = self.asked
+        prompt = self.prompt
         self.close()
-        if asked is not None:
-            asked.left()
+        if prompt is not None:
+            prompt.on_dismiss()
 
     def key(self, event: events.Key) -> bool:
         """Takes a key while open."""
-        asked = self.asked
-        if asked is None:
+        prompt = self.prompt
+        if prompt is None:
             return False
         if event.key in ("escape", "ctrl+c"):
             self.leave()
             return True
-        if not asked.takes_keys:
+        if not prompt.takes_keys:
             return False
-        asked.press(event.key, event.character)
-        self.again()
+        prompt.press(event.key, event.character)
+        self.redraw()
         return True
 
     def paste(self, text: str) -> bool:
         """Takes pasted text while open."""
-        if self.asked is None or not self.asked.takes_keys:
+        if self.prompt is None or not self.prompt.takes_keys:
             return False
-        self.asked.paste(text)
-        self.again()
+        self.prompt.paste(text)
+        self.redraw()
         return True
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
         """Its rule, then what is asked."""
-        asked = self.asked
-        if asked is None:
+        prompt = self.prompt
+        if prompt is None:
             return ()
-        found = [self._rule(asked, cells), *(line("  ", row) for row in asked.rows(cells - 4))]
-        return [(row, "on_raised") for row in found[: max(2, self._screen.size.height - 4)]]
+        lines = [self._rule(prompt, cells), *(line("  ", row) for row in prompt.rows(cells - 4))]
+        return [(row, "on_raised") for row in lines[: max(2, self._screen.size.height - 4)]]
 
-    def _rule(self, asked: Asked, cells: int) -> Line:
+    def _rule(self, prompt: Prompt, cells: int) -> Line:
         thick = sym("heavy")
-        title: Line = ((thick * 2, "accent"), (f" {asked.title()} ", "strong bold"))
-        right = asked.right()
+        title: Line = ((thick * 2, "accent"), (f" {prompt.title()} ", "strong bold"))
+        right = prompt.right()
         room = cells - line_width(title) - 6
         tail: Line = ((f" {right} ", "muted"), (thick * 2, "accent")) if right and len(right) <= room else ()
         fill = max(0, cells - line_width(title) - line_width(tail))
@@ -125,7 +125,7 @@ class Prompt(RowsAbove):
 
     def show_keys(self, bar: Bar) -> None:
         """Its keys in the last row."""
-        if self.asked is not None:
-            row = line(" ", key_line(*self.asked.keys()))
-            leave = key_line(("esc", f"{self.asked.escapes()} "))
+        if self.prompt is not None:
+            row = line(" ", key_line(*self.prompt.keys()))
+            leave = key_line(("esc", f"{self.prompt.escape_label()} "))
             bar.show([BarItem(row)], [BarItem(leave, drop=1)], base="on_surf")

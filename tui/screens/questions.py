@@ -7,51 +7,51 @@ from typing import TYPE_CHECKING
 
 from backends.errors import HostKeyChanged
 from backends.model import Node
-from tui.details import asking
+from tui.details import ssh_prompts
 from tui.frame.line_edit import LineEdit
-from tui.screens.box import Button, Content
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question
-    from tui.screens.asking import Asking
+    from tui.screens.prompting import PromptScheduler
 
 
-class QuestionContent(Content):
+class QuestionDialog(Dialog):
     """A question of SSH; ``asking`` has the desk where the answer goes."""
 
-    def __init__(self, asking: Asking, question: Question) -> None:
+    def __init__(self, prompts: PromptScheduler, question: Question) -> None:
         super().__init__()
-        self._asking = asking
+        self._prompts = prompts
         self.question = question
 
     def title(self) -> str:
-        return asking.question_title(self.question, self._asking.moment)
+        return ssh_prompts.question_title(self.question, self._prompts.ctx)
 
     def note(self) -> str:
-        others = len(self._asking.waiting) - 1
+        others = len(self._prompts.waiting) - 1
         return f"{others} more" if others > 0 else ""
 
-    def stands(self, moment: Moment) -> bool:
-        return self.question in self._asking.waiting
+    def is_relevant(self, ctx: RenderContext) -> bool:
+        return self.question in self._prompts.waiting
 
 
-class SecretContent(QuestionContent):
+class SecretDialog(QuestionDialog):
     """Question for a line to type: a passphrase, a password, a code."""
 
     fields = 1
-    confirms, does = "answer", "answers"
+    confirm_act, confirm_label = "answer", "answers"
 
-    def __init__(self, asking: Asking, question: Question) -> None:
-        super().__init__(asking, question)
+    def __init__(self, prompts: PromptScheduler, question: Question) -> None:
+        super().__init__(prompts, question)
         self._edit = LineEdit()
-        self._shown = False
+        self._revealed = False
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
-        return asking.secret_rows(
-            self.question, moment, cells, self._edit, shown=self._shown, active=self.at == 0 and self._asking.active
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        return ssh_prompts.secret_rows(
+            self.question, ctx, cells, self._edit, shown=self._revealed, active=self.at == 0 and self._prompts.active
         )
 
     def buttons(self) -> Sequence[Button]:
@@ -59,18 +59,18 @@ class SecretContent(QuestionContent):
         return (Button(verb, "answer"), Button("Later", "cancel"), Button("Do without", "decline"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        show = () if self.question.echo else (("^v", "hides" if self._shown else "shows"),)
+        show = () if self.question.echo else (("^v", "hides" if self._revealed else "shows"),)
         return (("enter", "answers"), ("esc", "later"), *show, ("tab", "moves"))
 
     def press(self, key: str, character: str | None) -> bool:
         """Typing; what is typed is kept nowhere else."""
         if key == "ctrl+v" and not self.question.echo:
-            self._shown = not self._shown
+            self._revealed = not self._revealed
             return True
         if self.at:
             return False
         if key == "enter":
-            self.chosen("answer")
+            self.on_button("answer")
             return True
         if key in ("up", "down", "pageup", "pagedown"):
             return False
@@ -83,34 +83,34 @@ class SecretContent(QuestionContent):
         """A pasted password; a line break at its end is none of it."""
         self._edit = self._edit.insert(text)
 
-    def chosen(self, act: str) -> None:
+    def on_button(self, act: str) -> None:
         if act == "answer":
             text, self._edit = self._edit.text, LineEdit()
             if not text and self.question.kind != "prompt":
-                self._asking.screen.hint("nothing was typed")
+                self._prompts.screen.hint("nothing was typed")
                 return
-            self._asking.answer(self.question, text)
+            self._prompts.answer(self.question, text)
         elif act == "decline":
-            self._asking.answer(self.question, None)
+            self._prompts.answer(self.question, None)
         else:
             self._edit = LineEdit()
-            self._asking.later()
+            self._prompts.postpone()
 
 
-class HostKeyContent(QuestionContent):
+class UnknownHostKeyDialog(QuestionDialog):
     """An unknown host key: shown in full, Cancel first."""
 
     docked = False
     tone = "warn"
-    confirms, does = "trust", "trusts it"
+    confirm_act, confirm_label = "trust", "trusts it"
 
     def note(self) -> str:
         """Nothing happens before it is answered."""
         return super().note() or "not connected"
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         """The key, how to be sure, what a yes writes and where."""
-        return asking.unknown_key_rows(self.question, moment, cells)
+        return ssh_prompts.unknown_key_rows(self.question, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
         return (Button("Cancel", "decline"), Button("Trust and connect", "trust"))
@@ -120,18 +120,18 @@ class HostKeyContent(QuestionContent):
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
-            self._asking.screen.copy(self.question.fingerprint, "the fingerprint")
+            self._prompts.screen.copy(self.question.fingerprint, "the fingerprint")
             return True
         return False
 
-    def chosen(self, act: str) -> None:
+    def on_button(self, act: str) -> None:
         """Trusts it where that button was pressed; anything else refuses."""
         from backends.ssh.questions import YES
 
-        self._asking.answer(self.question, YES if act == "trust" else None)
+        self._prompts.answer(self.question, YES if act == "trust" else None)
 
 
-class KeysContent(Content):
+class HostKeysDialog(Dialog):
     """The host keys of a node: a changed one with all that helps to tell, without a way past it; else the known."""
 
     docked = False
@@ -143,7 +143,7 @@ class KeysContent(Content):
 
     @property
     def _changed(self) -> HostKeyChanged | None:
-        reach = self._screen.moment.reach.get(self._node.id)
+        reach = self._screen.ctx.reach.get(self._node.id)
         return reach.problem if reach is not None and isinstance(reach.problem, HostKeyChanged) else None
 
     def title(self) -> str:
@@ -154,11 +154,11 @@ class KeysContent(Content):
         """A changed key connects nowhere."""
         return "not connected" if self._changed is not None else ""
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
-        reach, changed = moment.reach.get(self._node.id), self._changed
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        reach, changed = ctx.reach.get(self._node.id), self._changed
         if reach is not None and changed is not None:
-            return asking.changed_key_rows(self._node, reach, changed, moment, cells)
-        return asking.known_key_rows(self._node, reach, moment, cells)
+            return ssh_prompts.changed_key_rows(self._node, reach, changed, ctx, cells)
+        return ssh_prompts.known_key_rows(self._node, reach, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
         """No button goes past a changed key."""
@@ -171,27 +171,27 @@ class KeysContent(Content):
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
-            self.chosen("copy")
+            self.on_button("copy")
         elif key == "t":
-            self._screen.box.close()
+            self._screen.dialog.close()
             self._screen.call("node-try", self._node.id)
         else:
             return False
         return True
 
-    def chosen(self, act: str) -> None:
+    def on_button(self, act: str) -> None:
         if act != "copy":
-            self._screen.box.close()
+            self._screen.dialog.close()
             return
-        reach, changed = self._screen.moment.reach.get(self._node.id), self._changed
+        reach, changed = self._screen.ctx.reach.get(self._node.id), self._changed
         report = reach.link if reach is not None else None
         if changed is not None:
             name = report.target.key_name if report is not None else self._node.name
-            self._screen.copy(asking.copied_lines(changed, name), "2 lines")
+            self._screen.copy(ssh_prompts.commands_to_copy(changed, name), "2 lines")
         elif report is not None and report.fingerprint:
             self._screen.copy(report.fingerprint, "the fingerprint")
 
 
-def content_of(asking_: Asking, question: Question) -> QuestionContent:
+def dialog_for(prompts: PromptScheduler, question: Question) -> QuestionDialog:
     """The box that a question gets."""
-    return HostKeyContent(asking_, question) if question.kind == "host key" else SecretContent(asking_, question)
+    return UnknownHostKeyDialog(prompts, question) if question.kind == "host key" else SecretDialog(prompts, question)

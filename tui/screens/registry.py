@@ -6,7 +6,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.spec import TableSpec
 
 if TYPE_CHECKING:
@@ -45,17 +45,17 @@ PAGES: dict[str, str] = {
 }
 
 
-def page_id(place: Place) -> str:
+def page_id(location: Location) -> str:
     """The page that shows a place; one page serves all lists."""
-    return place.view if place.view in PAGES else "list"
+    return location.view if location.view in PAGES else "list"
 
 
-def make_page(place: Place, table_of: Callable[[Place], TableSpec[Any]]) -> Page:
+def make_page(location: Location, table_of: Callable[[Location], TableSpec[Any]]) -> Page:
     """A new page for a place; an unknown view raises ``LookupError``."""
-    if place.view not in PAGES:
+    if location.view not in PAGES:
         from tui.screens.pages.list import ListPage
 
-        return ListPage(place, table_of(place))
-    module, _, name = PAGES[place.view].partition(":")
-    factory: Callable[[Place], Page] = getattr(import_module(module), name)
-    return factory(place)
+        return ListPage(location, table_of(location))
+    module, _, name = PAGES[location.view].partition(":")
+    factory: Callable[[Location], Page] = getattr(import_module(module), name)
+    return factory(location)

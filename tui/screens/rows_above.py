@@ -44,7 +44,7 @@ class RowsAbove(Widget):
         """Known until the end: timers still draw while the program takes its widgets apart."""
         return cast(ScreenUi, self.screen)
 
-    def again(self) -> None:
+    def redraw(self) -> None:
         """Draws it anew, with its keys in the last row."""
         if self.is_open:
             self.display = True

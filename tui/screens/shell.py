@@ -14,18 +14,18 @@ from textual.app import SuspendNotSupported
 from backends.api import ExecRequest, ExecSession
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import Key, Kind, Snapshot
-from tui.actions.objects import is_here, name_of
+from tui.actions.objects import is_connected, name_of
 from tui.details.container import container_name
-from tui.terminal.handover import HandoverEnd, drop, hand_over, hold, raw, window
+from tui.terminal.handover import HandoverEnd, discard_input, hand_over, hold, raw, window
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
     from tui.app import DnetApp
 
 #: Seconds that an exit code is waited for: the engine may be gone.
-CODE_WAIT = 3.0
+EXIT_CODE_TIMEOUT = 3.0
 #: Back on the terminal's own screen, with the cursor seen and nothing set, whatever the command had set.
-_PLAIN = "\x1b[?1047l\x1b7\x1b[r\x1b8\x1b[0m\x1b[?25h"
+_RESET = "\x1b[?1047l\x1b7\x1b[r\x1b8\x1b[0m\x1b[?25h"
 #: Exit codes of a shell that somebody else ended: 128 and SIGHUP, SIGKILL or SIGTERM.
 _KILLED = frozenset({129, 137, 143})
 _MEANING = {126: "it cannot be executed", 127: "it was not found", 130: "interrupted", 137: "killed", 143: "ended"}
@@ -47,7 +47,7 @@ def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, 
     title = f"on {title}" if node else f"in {title}"
     if ending.problem:
         return f"the connection to {command} {title} was lost: {ending.problem}", True
-    if ending.left:
+    if ending.detached:
         # Engines do not end a command whose terminal goes away: it was sent ctrl-c and ctrl-d, which not all programs
         # end at. sshd hangs up on it.
         return f"left {command} {title}" + ("" if node else "; its command may still be running"), False
@@ -69,43 +69,43 @@ async def run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
     finally:
         if screen.typed_ahead.end():
             screen.hint("keys typed for the shell were dropped")
-            screen.hearing.interrupt()
+            screen.input_guard.interrupt()
 
 
 async def _run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
     screen = app.main
     snapshot = screen.cluster.snapshot
     title, node_id = _where(snapshot, key)
-    whose = ""
+    tools_note = ""
     if request.tools is not None:
         try:
-            image, whose = await _tools(app, node_id)
+            image, tools_note = await _tools(app, node_id)
         except _Cancelled:
             return
         title, request = f"the network of {title}", replace(request, tools=image)
     columns, rows = window(1)
     sized = replace(request, env=request.env or ("TERM=xterm-256color",), size=(columns, rows))
-    if is_here(snapshot, node_id):
+    if is_connected(snapshot, node_id):
         screen.hint(f"opening {title}")
     else:
         screen.hint(f"connecting to {snapshot.node_name(node_id)}; esc cancels")
-        screen.asking.cause(node_id)
+        screen.prompts.expect_login(node_id)
     try:
         session = await _start(app, key, sized)
     finally:
-        screen.asking.done(node_id)
-    command = "the shell" if whose else " ".join(session.command) or "the login shell"
+        screen.prompts.done(node_id)
+    command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
     try:
-        greeting = banner(app, title.removeprefix("the "), whose or command)
-        reads = bool(request.command) and not request.command[0].endswith("sh")
-        lost = partial(_lost, title, command, key=key)
-        ending, code = await _lend(app, session, greeting, lost, reads=reads)
+        greeting = banner(app, title.removeprefix("the "), tools_note or command)
+        reads_stdin = bool(request.command) and not request.command[0].endswith("sh")
+        lost = partial(_lost_notice, title, command, key=key)
+        ending, code = await _run_in_terminal(app, session, greeting, lost, show_output=reads_stdin)
     except BaseException:
         await session.close()
         raise
     text, bad = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
     # Ending one takes a moment: whoever is back may open the next meanwhile.
-    screen.begin(_tell(app, session, text, bad=bad), "shell")
+    screen.start_task(_close_and_report(app, session, text, bad=bad), "shell")
 
 
 class _Cancelled(Exception):
@@ -115,37 +115,37 @@ class _Cancelled(Exception):
 async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
     """Returns the image whose programs a shell in a network has, empty for those of the node, and words for whose they
     are. Asks before a helper container runs; raises ``_Cancelled``."""
-    from backends.inside.entrance import Way
+    from backends.inside.probes import PrivilegeMethod
     from backends.inside.tools import has_image
-    from tui.screens.entering import enter
+    from tui.screens.helper_consent import prepare_node_access
 
     screen, image = app.main, app.composer.tools_image
     node = screen.cluster.snapshot.node_name(node_id) or "this machine"
     screen.hint(f"looking how {node} is entered; esc cancels")
     if image and await has_image(screen.cluster, node_id, image):
         return image, f"tools of {image}"
-    if not await enter(screen, (node_id,), without=False):
+    if not await prepare_node_access(screen, (node_id,), optional=False):
         raise _Cancelled
-    (entered,) = await screen.cluster.inside.look((node_id,))
-    return "", f"tools of {node}" if entered.way is Way.HELPER else f"as root on {node}"
+    (access,) = await screen.cluster.inside.check_access((node_id,))
+    return "", f"tools of {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
 
 
-async def _tell(app: DnetApp, session: ExecSession, text: str, *, bad: bool) -> None:
+async def _close_and_report(app: DnetApp, session: ExecSession, text: str, *, bad: bool) -> None:
     await session.close()
-    app.main.say(text, bad=bad)
+    app.main.show_message(text, bad=bad)
 
 
-def _lost(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
+def _lost_notice(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
     """Makes the text on the shell's own screen, where somebody may be typing."""
     text, _ = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
-    says = "the shell is gone; ctrl+] or enter returns"
-    return f"{_PLAIN}\r\n\x1b[7m {clean(text)} \x1b[0m\r\n\x1b[2m{says}\x1b[0m\r\n"
+    hint = "the shell is gone; ctrl+] or enter returns"
+    return f"{_RESET}\r\n\x1b[7m {clean(text)} \x1b[0m\r\n\x1b[2m{hint}\x1b[0m\r\n"
 
 
-def _read(code: int | None) -> str:
+def _exit_notice(code: int | None) -> str:
     """Makes the text below the output of a command that has ended."""
     ended = "ended" if code is None else f"ended, exit {code}"
-    return f"{_PLAIN}\r\n\x1b[2m{ended}; any key returns\x1b[0m\r\n"
+    return f"{_RESET}\r\n\x1b[2m{ended}; any key returns\x1b[0m\r\n"
 
 
 def _where(snapshot: Snapshot, key: Key) -> tuple[str, str]:
@@ -170,13 +170,13 @@ async def _start(app: DnetApp, key: Key, request: ExecRequest) -> ExecSession:
     return await cluster.nodes.shell(key.id, request)
 
 
-async def _lend(
+async def _run_in_terminal(
     app: DnetApp,
     session: ExecSession,
     greeting: str,
     lost: Callable[[HandoverEnd, int | None], str],
     *,
-    reads: bool = False,
+    show_output: bool = False,
 ) -> tuple[HandoverEnd, int | None]:
     """Lends the terminal until the command ends or is left. A shell that ended by itself (connection lost, container
     killed) stays until that was seen, since somebody may be typing; output to be read (``reads``) until a key."""
@@ -187,26 +187,26 @@ async def _lend(
         with app.suspend(), raw(0):
             os.write(1, greeting.encode("utf-8", "replace"))
             try:
-                typed = await app.main.typed_ahead.all(app.post_behind_keys)
+                typed = await app.main.typed_ahead.drain(app.enqueue_key)
                 ending, code = await conclude(session, await hand_over(session, typed=typed))
-                killed = not reads and not ending.left and (code is None or code in _KILLED)
+                killed = not show_output and not ending.detached and (code is None or code in _KILLED)
                 if ending.problem or killed:
                     await hold(lost(ending, code), typed=ending.typing)
-                elif reads and not ending.left:
-                    await hold(_read(code), any_key=True)
-                drop()
+                elif show_output and not ending.detached:
+                    await hold(_exit_notice(code), any_key=True)
+                discard_input()
             except Exception as error:
                 # Textual takes the terminal back only where nothing is raised in here.
                 failure = error
-            if ending.left:
+            if ending.detached:
                 # The prompt it was left at stays on the terminal's own screen; what comes there next begins a line.
                 os.write(1, b"\r\n")
     except SuspendNotSupported:
         ending = HandoverEnd(problem="this terminal cannot run a shell")
     # Not where it was cancelled: that is the end of the app, and there is nothing to draw on.
     app.resume()
-    if ending.typing or reads:
-        app.main.hearing.interrupt()
+    if ending.typing or show_output:
+        app.main.input_guard.interrupt()
     if failure is not None:
         raise failure
     return ending, code
@@ -215,10 +215,10 @@ async def _lend(
 async def conclude(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
     """Finds out how a command ended, and its exit code. Output that merely ends may be a lost connection: the code
     tells."""
-    if ending.left or ending.problem:
+    if ending.detached or ending.problem:
         return ending, None
     try:
-        async with asyncio.timeout(CODE_WAIT):
+        async with asyncio.timeout(EXIT_CODE_TIMEOUT):
             return ending, await session.wait()
     except (Disconnected, TimedOut, Unreachable, TimeoutError):
         return replace(ending, problem="no exit code came, and it may still be running there"), None

@@ -9,7 +9,7 @@ from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
 
-from tui.frame.hearing import STILL, KeyClock
+from tui.frame.input_guard import IDLE_TIME, KeyClock
 from tui.screens.protocol import ScreenUi
 from tui.text.fit import wrap
 from tui.text.span import Line
@@ -32,7 +32,7 @@ class Toast(Widget):
         self._rows: list[Line] = []
         self._tone = "err"
         self._since = -math.inf
-        self.read = ""
+        self.dismissed_text = ""
         """The text that the last key has taken away."""
 
     @property
@@ -40,7 +40,7 @@ class Toast(Widget):
         """Text that is shown, or empty."""
         return self._text
 
-    def say(self, text: str, tone: str = "err") -> None:
+    def show_message(self, text: str, tone: str = "err") -> None:
         """Shows a text; the one before is gone. What is said before there is a screen is shown with it."""
         self._text, self._tone = text, tone
         self.display = True
@@ -51,15 +51,15 @@ class Toast(Widget):
     def add(self, text: str, tone: str = "err") -> None:
         """Shows a text with the one that nobody has read yet: errors first, then the newer one."""
         if not self._text:
-            self.say(text, tone)
+            self.show_message(text, tone)
         elif self._tone == "err" != tone:
-            self.say(f"{self._text}\n{text}")
+            self.show_message(f"{self._text}\n{text}")
         elif text not in self._text:
-            self.say(f"{text}\n{self._text}", tone)
+            self.show_message(f"{text}\n{self._text}", tone)
 
     @property
     def _clock(self) -> KeyClock:
-        return cast(ScreenUi, self.screen).hearing.clock
+        return cast(ScreenUi, self.screen).input_guard.clock
 
     def on_mount(self) -> None:
         """The size of the screen is known from here on."""
@@ -70,11 +70,11 @@ class Toast(Widget):
         self._text = ""
         self.display = False
 
-    def seen(self, event: events.Event) -> None:
+    def dismiss_on_input(self, event: events.Event) -> None:
         """A key was pressed, or something pasted: whoever did it has seen the text, unless it has only just come."""
-        self.read = ""
-        if self._text and self._clock.typed(event) - self._since >= STILL:
-            self.read = self._text
+        self.dismissed_text = ""
+        if self._text and self._clock.event_time(event) - self._since >= IDLE_TIME:
+            self.dismissed_text = self._text
             self.hide()
 
     def fit(self) -> None:

@@ -12,54 +12,59 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.actions.objects import find, name_of
 from tui.actions.opening import scope_with
-from tui.actions.trace_ends import KINDS, read_end, target
+from tui.actions.trace_endpoints import KINDS, parse_endpoint, target
 from tui.frame.line_edit import LineEdit
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
-from tui.screens.prompt import Asked
+from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, line
 
 #: Ends that are offered at once.
-_MOST = 6
+_MAX_SUGGESTIONS = 6
 
 
 @dataclass(frozen=True, slots=True)
-class Offer:
+class TraceSuggestion:
     """An end as it would be typed, and why it is likely."""
 
     text: str
     why: str
 
 
-def offers(snapshot: Snapshot, key: Key) -> list[Offer]:
+def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
     """Returns what an object is likely to call: what its settings name, then what shares a network with it."""
     index = relations(snapshot)
     service = _service_of(snapshot, key)
     if service is None:
-        return [Offer(one.name, "service") for one in sorted(snapshot.services.values(), key=lambda one: one.name)]
-    found = {
-        one.service.id: Offer(_written(one.service, one.host.port), f"its {one.host.variable} names it")
+        return [
+            TraceSuggestion(one.name, "service") for one in sorted(snapshot.services.values(), key=lambda one: one.name)
+        ]
+    suggestions = {
+        one.service.id: TraceSuggestion(_format_target(one.service, one.host.port), f"its {one.host.variable} names it")
         for one in mentioned(service, snapshot)
     }
-    for one in index.reaches(service):
-        networks = listing([network.name for network in one.networks])
-        found.setdefault(one.service.id, Offer(_written(one.service), f"on {networks} too"))
+    for peer in index.reaches(service):
+        networks = listing([network.name for network in peer.networks])
+        suggestions.setdefault(peer.service.id, TraceSuggestion(_format_target(peer.service), f"on {networks} too"))
     for other in sorted(snapshot.services.values(), key=lambda one: one.name):
         if other.id != service.id:
-            found.setdefault(other.id, Offer(_written(other), "no network in common"))
-    return list(found.values())
+            suggestions.setdefault(other.id, TraceSuggestion(_format_target(other), "no network in common"))
+    return list(suggestions.values())
 
 
-def sources(snapshot: Snapshot) -> list[Offer]:
+def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
     """Returns where one may try a published port from: as the outside comes in, then from services."""
     nodes = sorted(one.name for one in snapshot.nodes.values() if one.state == "ready")
     services = sorted(one.name for one in snapshot.services.values())
-    return [*(Offer(name, "node, as the outside comes in") for name in nodes), *(Offer(n, "service") for n in services)]
+    return [
+        *(TraceSuggestion(name, "node, as the outside comes in") for name in nodes),
+        *(TraceSuggestion(n, "service") for n in services),
+    ]
 
 
-def _written(service: Service, port: int = 0) -> str:
+def _format_target(service: Service, port: int = 0) -> str:
     return f"{service.name}:{port}" if port else service.name
 
 
@@ -71,14 +76,14 @@ def _service_of(snapshot: Snapshot, key: Key) -> Service | None:
     return snapshot.services.get(key.id)
 
 
-class TracePrompt(Asked):
+class TracePrompt(Prompt):
     """``T``: the row is where packets leave, and the other end is typed or chosen. Of a published port, packets arrive
     there."""
 
     def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
         """``port`` is the published one as it is written, without ``key``."""
         self._screen, self._key, self._port = screen, key, port
-        self._place = screen.place
+        self._location = screen.location
         self._edit, self._at = LineEdit(), 0
 
     @property
@@ -93,50 +98,54 @@ class TracePrompt(Asked):
             return command_line("dnet-tui trace", self._chosen or "FROM", self._port)
         return command_line("dnet-tui trace", name_of(self._snapshot, self._key), self._chosen or "TO:PORT")
 
-    def _offers(self) -> list[Offer]:
+    def _suggestions(self) -> list[TraceSuggestion]:
         typed = self._edit.text.partition(":")[0].lower()
-        found = offers(self._snapshot, self._key) if self._key is not None else sources(self._snapshot)
-        return [one for one in found if typed in one.text.lower()]
+        candidates = (
+            suggest_targets(self._snapshot, self._key) if self._key is not None else suggest_sources(self._snapshot)
+        )
+        return [one for one in candidates if typed in one.text.lower()]
 
     @property
     def _chosen(self) -> str:
         """What enter traces: what was chosen by the arrows, else what is typed, else the first offer."""
-        found = self._offers()
-        if self._edit.text and (self._at == 0 or not found):
+        suggestions = self._suggestions()
+        if self._edit.text and (self._at == 0 or not suggestions):
             return self._edit.text
-        return found[min(self._at, len(found) - 1)].text if found else ""
+        return suggestions[min(self._at, len(suggestions) - 1)].text if suggestions else ""
 
     def rows(self, cells: int) -> Sequence[Line]:
         left, at, right = self._edit.parts
-        word = "to    " if self._key is not None else "from  "
-        field = line((word, "muted"), (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold"))
+        label = "to    " if self._key is not None else "from  "
+        field = line((label, "muted"), (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold"))
         hint = "a name, name:port, :published or any address" if self._key else "a node, service or container"
-        wrong = self._read() if self._edit.text else hint
+        result = self._resolve() if self._edit.text else hint
         tone = "warn" if self._edit.text else "muted"
-        out = [cut_line(line(field, "   ", (wrong if isinstance(wrong, str) else "", tone)), cells)]
-        found = self._offers()
-        first = max(0, min(self._at - _MOST + 1, len(found) - _MOST))
-        shown = found[first : first + _MOST]
+        out = [cut_line(line(field, "   ", (result if isinstance(result, str) else "", tone)), cells)]
+        suggestions = self._suggestions()
+        first = max(0, min(self._at - _MAX_SUGGESTIONS + 1, len(suggestions) - _MAX_SUGGESTIONS))
+        shown = suggestions[first : first + _MAX_SUGGESTIONS]
         names = max((width(one.text) for one in shown), default=0)
-        for number, one in enumerate(shown, first):
-            on = number == self._at and not (self._edit.text and self._at == 0)
-            name = (one.text.ljust(names), "strong bold" if on else "")
-            out.append(cut_line(line(("▌ " if on else "  ", "accent"), name, "  ", (one.why, "muted")), cells))
+        for number, suggestion in enumerate(shown, first):
+            selected = number == self._at and not (self._edit.text and self._at == 0)
+            name = (suggestion.text.ljust(names), "strong bold" if selected else "")
+            out.append(
+                cut_line(line(("▌ " if selected else "  ", "accent"), name, "  ", (suggestion.why, "muted")), cells)
+            )
         return out
 
-    def _read(self) -> Place | str:
+    def _resolve(self) -> Location | str:
         """Returns where enter leads, or what is wrong."""
         if self._key is None:
-            found = find(self._snapshot, self._chosen, KINDS)
-            return found if isinstance(found, str) else Place("trace", (found,), argument=self._port)
-        read = read_end(self._chosen)
+            source = find(self._snapshot, self._chosen, KINDS)
+            return source if isinstance(source, str) else Location("trace", (source,), argument=self._port)
+        parsed = parse_endpoint(self._chosen)
         try:
-            if isinstance(read, str):
-                return read
-            target(self._snapshot, *read)
+            if isinstance(parsed, str):
+                return parsed
+            target(self._snapshot, *parsed)
         except LookupError as error:
             return str(error.args[0])
-        return Place("trace", scope_with(self._place, self._key), argument=self._chosen)
+        return Location("trace", scope_with(self._location, self._key), argument=self._chosen)
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("enter", "trace"), ("↓ ↑", "choose"), ("tab", "takes it, to add a port"))
@@ -145,16 +154,16 @@ class TracePrompt(Asked):
         self._edit = self._edit.insert(text.strip())
 
     def press(self, key: str, character: str | None) -> None:
-        found = self._offers()
-        if key in ("down", "up") and found:
-            self._at = (self._at + (1 if key == "down" else -1)) % len(found)
-        elif key == "tab" and found:
-            self._edit, self._at = LineEdit.of(found[min(self._at, len(found) - 1)].text), 0
+        suggestions = self._suggestions()
+        if key in ("down", "up") and suggestions:
+            self._at = (self._at + (1 if key == "down" else -1)) % len(suggestions)
+        elif key == "tab" and suggestions:
+            self._edit, self._at = LineEdit.of(suggestions[min(self._at, len(suggestions) - 1)].text), 0
         elif key == "enter":
-            place = self._read() if self._chosen else ""
-            if isinstance(place, Place):
+            location = self._resolve() if self._chosen else ""
+            if isinstance(location, Location):
                 self._screen.prompt_pane.close()
-                self._screen.go(place)
+                self._screen.go(location)
         elif (changed := self._edit.key(key, character)) is not None:
             self._edit, self._at = changed, 0
 

@@ -4,37 +4,37 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from tui.screens.box import answer_key
-from tui.screens.prompt import Asked
+from tui.screens.dialog import answer_key
+from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.text.fit import wrap
 from tui.text.span import Line, line
 
 
-class YesNo(Asked):
+class YesNo(Prompt):
     """Takes the keys of every dialog: ``y`` is yes, ``n`` and ``esc`` are no, ``enter`` presses the focused button."""
 
     labels = ("Cancel", "Yes")
 
     def __init__(
-        self, screen: ScreenUi, title: str, sentences: Sequence[str], does: str, answer: Callable[[bool], None]
+        self, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str, answer: Callable[[bool], None]
     ) -> None:
         """``does`` says what ``y`` does, in the words of the last row: ``sends it``."""
-        self._screen, self._title, self._sentences = screen, title, sentences
-        self._does, self._hear = does, answer
+        self._screen, self._title, self._messages = screen, title, messages
+        self._confirm_label, self._on_answer = confirm_label, answer
         self._on_yes = False
 
     @classmethod
-    async def answered(cls, screen: ScreenUi, title: str, sentences: Sequence[str], does: str) -> bool:
+    async def ask(cls, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str) -> bool:
         """Asks, and waits for the answer."""
-        return await screen.asking.confirmed(lambda answer: cls(screen, title, sentences, does, answer))
+        return await screen.prompts.confirmed(lambda answer: cls(screen, title, messages, confirm_label, answer))
 
     def title(self) -> str:
         return self._title
 
     def body(self, cells: int) -> Sequence[Line]:
         """Rows above the buttons."""
-        return [((row, ""),) for text in self._sentences for row in wrap(text, cells, limit=4)]
+        return [((row, ""),) for text in self._messages for row in wrap(text, cells, limit=4)]
 
     def rows(self, cells: int) -> Sequence[Line]:
         on, off = "onaccent on_accent bold", "strong on_field"
@@ -44,21 +44,21 @@ class YesNo(Asked):
         return [*self.body(cells)[: max(1, self._screen.size.height - 6)], buttons]
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("y", self._does), ("tab", "moves"))
+        return (("y", self._confirm_label), ("tab", "moves"))
 
-    def left(self) -> None:
-        self._hear(False)
+    def on_dismiss(self) -> None:
+        self._on_answer(False)
 
     def press(self, key: str, character: str | None) -> None:
         if key in ("tab", "shift+tab", "left", "right"):
             self._on_yes = not self._on_yes
         elif key == "enter":
-            self._screen.hearing.if_pressed_anew(lambda: self.answer(self._on_yes))
+            self._screen.input_guard.call_if_fresh_press(lambda: self.answer(self._on_yes))
         else:
-            answer_key(self._screen, key, self._does, self.answer)
+            answer_key(self._screen, key, self._confirm_label, self.answer)
 
     def answer(self, yes: bool) -> None:
         """Closes the question and gives the answer."""
-        if self._screen.prompt_pane.asked is self:
+        if self._screen.prompt_pane.prompt is self:
             self._screen.prompt_pane.close()
-            self._hear(yes)
+            self._on_answer(yes)

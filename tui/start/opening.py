@@ -12,40 +12,40 @@ from backends.first_snapshot import first_snapshot
 from backends.model import Kind, Snapshot
 from backends.state.projects import is_plain
 from tui.cli import StartOptions
-from tui.config import Settings, keymap_of, load_here
+from tui.config import Settings, keymap_of, load_user_config
+from tui.locations import Location
 from tui.look.tokens import palette, prepare, wants_ascii
-from tui.places import Place
 from tui.screens.registry import page_id
-from tui.start.first_answers import FirstAnswers, first_kinds
-from tui.start.picture import first_picture
-from tui.start.settings import banner_of, choice
+from tui.start.first_paint import render_first_paint
+from tui.start.first_requests import FirstRequests, first_kinds
+from tui.start.settings import banner_of, choose_theme
 from tui.start.skeleton import Skeleton, terminal_size, write
 from tui.tables.registry import table_of
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.terminal.keyboard import Keyboard
 from tui.terminal.memory import ScreenMemory
 from tui.terminal.pen import erases_in_colour
 
 #: The app's imports, in steps of some tens of milliseconds: between two, keys and the engine's answers are looked for.
-STEPS = (
-    *("asyncio", "tui.compose", "backends.swarm", "backends.engine.client"),
+IMPORT_STEPS = (
+    *("asyncio", "tui.bootstrap", "backends.swarm", "backends.engine.client"),
     *("rich.console", "textual", "textual.widget", "textual.screen", "textual.command", "textual.app"),
     *("tui.actions.registry", "tui.screens.main", "tui.app", "tui.screens.pages.overview"),
 )
 #: Seconds for which answers are waited for before these begin.
 _GRACE = 0.05
 #: Columns and rows below which there is no first picture.
-_SMALLEST = (40, 10)
+_MIN_SIZE = (40, 10)
 
 
 class Opening:
     """Holds what the app takes over: the settings, the cells on the terminal, their snapshot, the keys typed."""
 
-    def __init__(self, options: StartOptions, skeleton: Skeleton, answers: FirstAnswers | None) -> None:
-        self._options, self.skeleton, self.answers = options, skeleton, answers
-        self.config, self.problems = load_here()
-        self.start = Place(options.view or "overview")
-        self.choice = choice("", self.config, options)
+    def __init__(self, options: StartOptions, skeleton: Skeleton, requests: FirstRequests | None) -> None:
+        self._options, self.skeleton, self.requests = options, skeleton, requests
+        self.config, self.problems = load_user_config()
+        self.start = Location(options.view or "overview")
+        self.choice = choose_theme("", self.config, options)
         self.ascii = wants_ascii(os.environ, "yes" if options.ascii else self.config.ascii)
         self.keyboard = Keyboard()
         self.memory = ScreenMemory(erases_in_colour(os.environ))
@@ -60,34 +60,34 @@ class Opening:
     def load(self) -> None:
         """Imports the app, and draws the first picture before that or in between."""
         prepare(self.choice, os.environ)
-        due = self.answers if page_id(self.start) in ("list", "overview") and self.start.view != "events" else None
-        for module in STEPS:
-            if due is not None and due[1].arrived(_GRACE if module == STEPS[0] else 0.0):
+        due = self.requests if page_id(self.start) in ("list", "overview") and self.start.view != "events" else None
+        for module in IMPORT_STEPS:
+            if due is not None and due[1].wait_all(_GRACE if module == IMPORT_STEPS[0] else 0.0):
                 try:
                     self._show(*due)
                 except Exception as error:
                     self.error = error
                 due = None
-            self.keyboard.keep()
+            self.keyboard.buffer_pending()
             import_module(module)
 
-    def _show(self, engine: EndpointSpec, answers: Prefetch) -> None:
-        config, place = self.config, self.start
-        kinds = map(Kind, first_kinds(place.view))
-        snapshot = first_snapshot(answers, engine.url, kinds, certificate=place.view == "overview")
+    def _show(self, engine: EndpointSpec, responses: Prefetch) -> None:
+        config, location = self.config, self.start
+        kinds = map(Kind, first_kinds(location.view))
+        snapshot = first_snapshot(responses, engine.url, kinds, certificate=location.view == "overview")
         self.size = width, height = terminal_size()
-        if snapshot is None or width < _SMALLEST[0] or height < _SMALLEST[1]:
+        if snapshot is None or width < _MIN_SIZE[0] or height < _MIN_SIZE[1]:
             return
         keys = {}
         if config.keys or config.commands or config.keymap != Settings().keymap:
             from tui.actions.keys.remapped import remapped
 
             keys = remapped(keymap_of(config)[0])
-        moment = Moment(snapshot, time.time(), ascii=self.ascii, keys=keys, reaching=config.ssh)
-        spec = table_of(place, columns=config.columns, plain=is_plain(snapshot))
+        ctx = RenderContext(snapshot, time.time(), ascii=self.ascii, keys=keys, ssh_enabled=config.ssh)
+        spec = table_of(location, columns=config.columns, plain=is_plain(snapshot))
         banner = banner_of(engine, config, self._options)
-        self.memory.note(first_picture(spec, place, moment, banner, self.size, palette(self.choice)), height)
+        self.memory.note(render_first_paint(spec, location, ctx, banner, self.size, palette(self.choice)), height)
         frame = self.memory.changes()
-        self.keyboard.keep()
-        self.snapshot, self.typed_blind = snapshot, bool(self.keyboard.kept)
+        self.keyboard.buffer_pending()
+        self.snapshot, self.typed_blind = snapshot, bool(self.keyboard.buffered)
         write(frame)

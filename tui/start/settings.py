@@ -8,10 +8,10 @@ from backends.contexts import EndpointSpec
 from tui.cli import StartOptions
 from tui.config import Settings
 from tui.frame.header import Banner
-from tui.look.tokens import Choice, detect
+from tui.look.tokens import ColorMode, detect
 
 
-def choice(theme: str, config: Settings, options: StartOptions) -> Choice:
+def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMode:
     """Theme and depth of colour: options first, then the configuration, then what the terminal says."""
     name = theme or options.theme or config.theme
     color: str = config.color
@@ -25,4 +25,6 @@ def choice(theme: str, config: Settings, options: StartOptions) -> Choice:
 def banner_of(spec: EndpointSpec, config: Settings, options: StartOptions) -> Banner:
     """Name, mark and guard of an engine."""
     marks = config.marks(spec)
-    return Banner(marks.label or spec.context, spec.url, marks.mark, config.refuses(options.readonly or marks.readonly))
+    return Banner(
+        marks.label or spec.context, spec.url, marks.mark, config.effective_readonly(options.readonly or marks.readonly)
+    )

@@ -52,14 +52,14 @@ class Skeleton:
 
     def show(self) -> None:
         """Enters the alternate screen, draws, and keeps what is typed meanwhile from being echoed."""
-        self._quiet()
+        self._disable_echo()
         environ = dict(os.environ)
-        text = frame(self._options, *terminal_size(), environ, configured(environ))
+        text = frame(self._options, *terminal_size(), environ, read_appearance(environ))
         write(text)
         self._shown = True
-        self._mind_signals()
+        self._install_signal_handlers()
 
-    def _mind_signals(self) -> None:
+    def _install_signal_handlers(self) -> None:
         """Until the app does: a signal ends the program with the terminal given back."""
         import signal
 
@@ -88,11 +88,11 @@ class Skeleton:
                 pass
             self.attributes = None
 
-    def left(self) -> None:
+    def mark_left(self) -> None:
         """The app has left the alternate screen itself."""
         self._shown = False
 
-    def _quiet(self) -> None:
+    def _disable_echo(self) -> None:
         import termios
 
         try:
@@ -127,22 +127,22 @@ def write(text: str) -> None:
         pass  # the terminal is gone
 
 
-def configured(environ: dict[str, str]) -> dict[str, str]:
+def read_appearance(environ: dict[str, str]) -> dict[str, str]:
     """``theme``, ``color`` and ``ascii`` from the configuration, read without a TOML parser: what stands in the
     first table on lines of its own. The app reads it properly; here a wrong guess costs one flash."""
-    found: dict[str, str] = {}
+    values: dict[str, str] = {}
     try:
         with open(folders.config_file(environ), encoding="utf-8-sig") as file:
             for text in file:
                 if text.lstrip().startswith("["):
                     break
                 name, _, value = text.partition("=")
-                found[name.strip()] = value.partition("#")[0].strip().strip("\"'")
+                values[name.strip()] = value.partition("#")[0].strip().strip("\"'")
     except (OSError, UnicodeDecodeError):
         pass
     for name in ("theme", "color", "ascii"):
-        found[name] = environ.get(f"DNET_TUI_{name.upper()}") or found.get(name, "")
-    return found
+        values[name] = environ.get(f"DNET_TUI_{name.upper()}") or values.get(name, "")
+    return values
 
 
 def frame(
@@ -150,7 +150,7 @@ def frame(
 ) -> str:
     """The escape codes that draw the frame of ``width`` x ``height`` cells; ``config`` as ``configured`` gives it."""
     config = config or {}
-    ink = _Ink(options, environ, config)
+    ink = _SgrStyler(options, environ, config)
     plain = _ascii(options, environ, config.get("ascii", ""))
     heavy, thin, cut = ("=", "-", "~") if plain else ("━", "─", "…")
     dot = "~" if heavy == "=" else "◐"
@@ -158,12 +158,12 @@ def frame(
     view = options.view or "overview"
 
     out = ["\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h", ink("bg", "text"), "\x1b[2J\x1b[H"]
-    head, room = _context(options, environ), f"{dot} connecting "
+    head, status = _context(options, environ), f"{dot} connecting "
     out.append(_row(1, width, ink("surf", "text")))
     out += [" ", ink("surf", "accent", bold=True), "dnet", ink("surf", "text"), "  "]
     for text, token in head:
         out += [ink("surf", token, bold=token == "strong"), text]
-    out += [f"\x1b[1;{max(1, width - len(room) + 1)}H", ink("surf", "chg"), dot, ink("surf", "text"), room[1:]]
+    out += [f"\x1b[1;{max(1, width - len(status) + 1)}H", ink("surf", "chg"), dot, ink("surf", "text"), status[1:]]
     line = 2
     if roomy:
         out.append(_row(2, width, ink("surf", "muted")))
@@ -224,7 +224,7 @@ def _ascii(options: StartOptions, environ: dict[str, str], config: str = "") -> 
     return bool(charset) and charset != "utf8"
 
 
-class _Ink:
+class _SgrStyler:
     """Colours as SGR codes, in what the terminal can show."""
 
     def __init__(self, options: StartOptions, environ: dict[str, str], config: dict[str, str]) -> None:

@@ -58,10 +58,10 @@ class Takeover:
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = opening.skeleton.attributes
         await _until(lambda: not is_busy(screen.app.screen))
-        standing = self.snapshot is not None and screen.size == opening.size
-        if not standing:
+        first_paint_valid = self.snapshot is not None and screen.size == opening.size
+        if not first_paint_valid:
             driver.memory.forget()
-        driver.reveal(standing)
+        driver.reveal(first_paint_valid)
         paint_all(screen)
         if not self._caught_up(screen.cluster):
             await _until(lambda: self._caught_up(screen.cluster), _FEED_POLLS)

@@ -7,18 +7,18 @@ from collections.abc import Callable
 from backends import folders
 from backends.model import Key, Kind
 from backends.quoting import command_line
-from backends.state.alarms import WAYS, Alarm, Alarms, Rule
+from backends.state.alarms import CHANNELS, Alarm, Alarms, Rule
 from backends.state.wording import times
 from tui.details.sheet import Sheet, grid, labelled, one_row, spaced
 from tui.look.symbols import sym
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock, duration, span
 from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line, line, plain
 
 #: Cells from which the rules are a table.
-_ROOMY = 90
+_RULES_TABLE_WIDTH = 90
 
 
 def _state(alarm: Alarm, alarms: Alarms, now: float) -> Line:
@@ -29,62 +29,64 @@ def _state(alarm: Alarm, alarms: Alarms, now: float) -> Line:
     return ((f"{sym('fail' if alarm.severity == 'err' else 'look')} open", alarm.severity),)
 
 
-def _rang(alarm: Alarm, now: float) -> str:
-    return "before" if alarm.before else clock(alarm.rang or alarm.since, now)
+def _fired_text(alarm: Alarm, now: float) -> str:
+    return "before" if alarm.preexisting else clock(alarm.fired_at or alarm.since, now)
 
 
-def _when(rule: Rule) -> str:
+def _condition(rule: Rule) -> str:
     return f"{rule.when} for {duration(rule.wait)}" if rule.wait else rule.when
 
 
-def _detail(alarm: Alarm, alarms: Alarms, moment: Moment, cells: int) -> Detail:
+def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Detail:
     """Describes an alarm: its reason, its rule, how it was told, and how it is silenced."""
     rule = alarms.rule_of(alarm)
-    if alarm.rang is not None:
-        rang = f"{clock(alarm.rang, moment.now)}, once" + (f"; it came {times(alarm.times)}" if alarm.times > 1 else "")
+    if alarm.fired_at is not None:
+        fired = f"{clock(alarm.fired_at, ctx.now)}, once" + (
+            f"; it came {times(alarm.times)}" if alarm.times > 1 else ""
+        )
     else:
-        rang = "no: it was there before anybody looked" if alarm.before else "no: it is muted"
+        fired = "no: it was there before anybody looked" if alarm.preexisting else "no: it is muted"
     failed = alarms.failures.get(alarm.id, "")
-    lasts = "more than " * alarm.older + duration((alarm.over or moment.now) - alarm.since)
-    sheet = Sheet(moment, cells)
-    sheet.fact("state", _state(alarm, alarms, moment.now), f", {'for' if alarm.over is None else 'after'} {lasts}")
-    sheet.fact("rule", rule.id, (f"   {_when(rule)}", "muted"))
-    if not rule.ways:
-        rang = "no: its rule only lists it"
-    sheet.fact("rang", rang)
+    elapsed = "more than " * alarm.start_unknown + duration((alarm.over or ctx.now) - alarm.since)
+    sheet = Sheet(ctx, cells)
+    sheet.fact("state", _state(alarm, alarms, ctx.now), f", {'for' if alarm.over is None else 'after'} {elapsed}")
+    sheet.fact("rule", rule.id, (f"   {_condition(rule)}", "muted"))
+    if not rule.channels:
+        fired = "no: its rule only lists it"
+    sheet.fact("rang", fired)
     sheet.head("Why")
-    sheet.words(alarm.why)
-    sheet.words(alarm.error, alarm.severity)
-    if alarm.rang is not None:
+    sheet.verbatim(alarm.why)
+    sheet.verbatim(alarm.error, alarm.severity)
+    if alarm.fired_at is not None:
         sheet.head("How you were told")
-        for way in rule.ways:
-            bad = failed if way == "command" else ""
-            sheet.fact(way, (f"{sym('fail')} {bad}", "err") if bad else (sym("check"), "ok"))
-    sheet.head("Mute", line((moment.hint("m"), "strong bold"), (" mutes", "muted")))
-    if (until := alarms.mutes.get(alarm.id, 0.0)) > moment.now:
-        sheet.text(f"It is muted until {clock(until, moment.now)}.")
+        for channel in rule.channels:
+            bad = failed if channel == "command" else ""
+            sheet.fact(channel, (f"{sym('fail')} {bad}", "err") if bad else (sym("check"), "ok"))
+    sheet.head("Mute", line((ctx.hint("m"), "strong bold"), (" mutes", "muted")))
+    if (until := alarms.mutes.get(alarm.id, 0.0)) > ctx.now:
+        sheet.text(f"It is muted until {clock(until, ctx.now)}.")
     sheet.text(("Muted alarms stay in this list and make no sound.", "muted"))
     sheet.head("In your configuration")
-    sheet.text((folders.short(folders.config_file()), "muted"))
-    ways = ", ".join(f'"{way}"' for way in rule.ways)
+    sheet.text((folders.abbreviate(folders.config_file()), "muted"))
+    channels = ", ".join(f'"{way}"' for way in rule.channels)
     wait = [f'for = "{rule.wait:.0f}s"'] if rule.check else []
-    for text in (f"[alarms.{rule.id}]", *wait, f"tell = [{ways}]"):
+    for text in (f"[alarms.{rule.id}]", *wait, f"tell = [{channels}]"):
         sheet.text(text)
     command = command_line("dnet-tui check", rule.check) if rule.check else ""
     if command:
-        sheet.head("For your monitoring", line((moment.hint("c"), "strong bold"), (" copies", "muted")))
+        sheet.head("For your monitoring", line((ctx.hint("c"), "strong bold"), (" copies", "muted")))
         sheet.text(command)
     compact = (
         *wrap_line(line(alarm.why, (f"   {alarm.error}" if alarm.error else "", "muted")), cells)[:4],
-        one_row("rule", f"{rule.id}: {_when(rule)}", cells=cells),
-        one_row("rang", rang, cells=cells),
+        one_row("rule", f"{rule.id}: {_condition(rule)}", cells=cells),
+        one_row("rang", fired, cells=cells),
     )
     return Detail(alarm.name, sheet.lines, compact, command)
 
 
 def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
     """All rules: a table of how each tells, or, where there is no room for that, their names and times."""
-    if cells < _ROOMY:
+    if cells < _RULES_TABLE_WIDTH:
         short: list[Line] = [()]
         for rule in alarms.rules:
             wait = " off" if rule.is_off else f" {rule.wait:.0f}s" if rule.wait else ""
@@ -93,21 +95,21 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
                 short.append(())
             short[-1] = (*short[-1], *item)
         return short
-    rang = [alarm.rule for alarm in alarms.listed if alarm.rang is not None]
+    fired = [alarm.rule for alarm in alarms.listed if alarm.fired_at is not None]
     rows: list[list[Line]] = []
     for rule in alarms.rules:
         tone = "faint" if rule.is_off else "muted"
-        told = [((sym("check"), "") if way in rule.ways else ("·", "faint"),) for way in WAYS]
+        channel_marks = [((sym("check"), "") if way in rule.channels else ("·", "faint"),) for way in CHANNELS]
         off: list[Line] = [((f"{sym('paused')} off", "faint"),), (), (), ()]
         rows.append(
             [
                 ((rule.id, tone if rule.is_off else ""),),
-                ((_when(rule), tone),),
-                *(off if rule.is_off else told),
-                ((str(rang.count(rule.id)), tone),),
+                ((_condition(rule), tone),),
+                *(off if rule.is_off else channel_marks),
+                ((str(fired.count(rule.id)), tone),),
             ]
         )
-    heads = ["RULE", "RINGS WHEN", *(way.upper() for way in WAYS), "RANG"]
+    heads = ["RULE", "RINGS WHEN", *(way.upper() for way in CHANNELS), "RANG"]
     legend = (("message", "until a key"), ("terminal", "notifies you"), ("command", "yours, gets it as JSON"))
     return [*grid(heads, rows, cells, "llllllr"), BLANK, spaced(*(labelled(way, text) for way, text in legend))]
 
@@ -127,8 +129,8 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
                 "rang",
                 "RANG",
                 12,
-                lambda a, m: muted(_rang(a, m.now)),
-                lambda a, m: a.rang or a.since,
+                lambda a, m: muted(_fired_text(a, m.now)),
+                lambda a, m: a.fired_at or a.since,
                 keep=True,
                 sort_key="B",
                 descending=True,
@@ -149,7 +151,7 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
                 "for",
                 "FOR",
                 4,
-                lambda a, m: muted(">" * a.older + span((a.over or m.now) - a.since)),
+                lambda a, m: muted(">" * a.start_unknown + span((a.over or m.now) - a.since)),
                 lambda a, m: (a.over or m.now) - a.since,
                 align="r",
                 keep=True,

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from backends.folders import short
+from backends.folders import abbreviate
 from backends.model import Key, Kind, Snapshot
 from backends.quoting import command_line
 from tui.actions.files import short_name
 from tui.details.sheet import Sheet, one_row
 from tui.look.symbols import sym
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock, number, size
 from tui.text.clean import clean
 from tui.text.fit import cut_text
@@ -20,15 +20,15 @@ from tui.text.span import BLANK, Line, Span, line
 
 if TYPE_CHECKING:
     # Loaded with the first capture, not at every start.
-    from backends.capture.book import Packet
     from backends.capture.capture import Capture
+    from backends.capture.packet_log import Packet
 
 _TONES = {"connect": "accent", "accept": "ok", "reset": "err", "refused": "err", "too big": "err", "missed": "warn"}
-_FATES = {"yes": ("yes", "muted"), "lost": (f"{sym('fail')} lost", "err"), "missed": ("? maybe", "warn")}
+_DELIVERY_LABELS = {"yes": ("yes", "muted"), "lost": (f"{sym('fail')} lost", "err"), "missed": ("? maybe", "warn")}
 #: Panes narrower than this have one line for the file, and none for each container.
 _NARROW = 90
 #: Pairs that do not reach each other, as far as they are told.
-_MOST = 3
+_MAX_PAIRS = 3
 
 
 def _key(number: int) -> Key:
@@ -41,30 +41,30 @@ def time_of(packet: Packet, now: float) -> str:
     return f"{clock(packet.time, now)}.{int(packet.time * 1000) % 1000:03d}"
 
 
-def _time(packet: Packet, moment: Moment) -> Line:
-    return muted(time_of(packet, moment.now))
+def _time(packet: Packet, ctx: RenderContext) -> Line:
+    return muted(time_of(packet, ctx.now))
 
 
-def _what(packet: Packet, _: Moment) -> Line:
+def _what(packet: Packet, _: RenderContext) -> Line:
     return line((f"{packet.what:<9}", _TONES.get(packet.what, "muted")), packet.text)
 
 
-def _fate(packet: Packet) -> Span:
-    return _FATES.get(packet.arrived, ("", ""))
+def _delivery(packet: Packet) -> Span:
+    return _DELIVERY_LABELS.get(packet.arrived, ("", ""))
 
 
-def side(address: str, port: int) -> str:
+def format_endpoint(address: str, port: int) -> str:
     """``web.1:80``."""
     if not port:
         return address
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
-def _detail(packet: Packet, moment: Moment, cells: int, capture: Capture) -> Detail:
-    head, book = packet.head, capture.book
-    sheet = Sheet(moment, cells)
+def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) -> Detail:
+    head, connections = packet.head, capture.packet_log
+    sheet = Sheet(ctx, cells)
     what = line(packet.what, f"  {packet.text}" if packet.text else "")
-    source, target = side(head.source, head.source_port), side(head.target, head.target_port)
+    source, target = format_endpoint(head.source, head.source_port), format_endpoint(head.target, head.target_port)
     sheet.fact("what", what)
     sheet.fact("from", packet.source, (f"  {source}", "muted"))
     if packet.data:
@@ -74,13 +74,16 @@ def _detail(packet: Packet, moment: Moment, cells: int, capture: Capture) -> Det
     ends = [("leaving", packet.left_at), ("arriving", packet.came_to)]
     for label, id in ends if packet.left_at != packet.came_to else [("within", packet.left_at)]:
         if id:
-            node = moment.snapshot.node_name(capture.nodes.get(id, ""))
+            node = ctx.snapshot.node_name(capture.nodes.get(id, ""))
             sheet.fact(
-                label, (f"{sym('check')} ", "ok"), book.places.get(id, ""), (f"  on {node}" * bool(node), "muted")
+                label,
+                (f"{sym('check')} ", "ok"),
+                connections.containers.get(id, ""),
+                (f"  on {node}" * bool(node), "muted"),
             )
     if packet.arrived in ("lost", "missed"):
         why = "nothing within 2 s" if packet.arrived == "lost" else "maybe: packets were missed there"
-        sheet.fact("arriving", _fate(packet), f", {why}")
+        sheet.fact("arriving", _delivery(packet), f", {why}")
     rows = _bytes(packet.data, 12 if cells < 70 else 16)
     if rows:
         sheet.head(f"Its first {len(packet.data)} bytes" if len(packet.data) < head.size else "Its bytes")
@@ -88,8 +91,8 @@ def _detail(packet: Packet, moment: Moment, cells: int, capture: Capture) -> Det
     between = f"{packet.source} {source}   {sym('to')}   {packet.target} {target}"
     facts = one_row("what", what, cells=cells), one_row("between", between, cells=cells)
     compact = (*facts, *_bytes(packet.data, 16)[:4])
-    title = f"Packet of {time_of(packet, moment.now)}" if packet.data else "Missed packets"
-    return Detail(title, sheet.lines, compact, _command(capture, moment.snapshot))
+    title = f"Packet of {time_of(packet, ctx.now)}" if packet.data else "Missed packets"
+    return Detail(title, sheet.lines, compact, _command(capture, ctx.snapshot))
 
 
 def _bytes(data: bytes, width: int) -> list[Line]:
@@ -106,30 +109,32 @@ def _bytes(data: bytes, width: int) -> list[Line]:
 def _command(capture: Capture, snapshot: Snapshot) -> str:
     """The command for scripts that captures the same."""
     names = (short_name(snapshot, key) for key in capture.keys)
-    return command_line("dnet-tui capture", *names, *str(capture.wanted).split(), "-w", "capture.pcap")
+    return command_line("dnet-tui capture", *names, *str(capture.options).split(), "-w", "capture.pcap")
 
 
-def _footer(capture: Capture | None, moment: Moment, cells: int) -> Sequence[Line]:
+def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """What is wrong, where packets are caught, and the file."""
     if capture is None:
         return ()
-    book, rows = capture.book, list[Line]()
-    for (source, target), lost in book.lost.most_common(_MOST):
+    connections, rows = capture.packet_log, list[Line]()
+    for (source, target), lost in connections.lost.most_common(_MAX_PAIRS):
         if lost > 1:
             text = f"{source} does not reach {target}: the last {number(lost)} packets were lost"
             rows.append(line((f"{sym('fail')} ", "err"), text))
     for id, problem in capture.problems.items():
-        name = book.places.get(id) or moment.snapshot.node_name(id) or "this machine"
+        name = connections.containers.get(id) or ctx.snapshot.node_name(id) or "this machine"
         rows.append(line((f"{sym('look')} ", "warn"), f"{name}: {problem.removeprefix(f'{name}: ')}"))
     if cells >= _NARROW:
         rows.insert(0, BLANK)
         rows.append(line((f"{'Caught at':<24}{'NODE':<16}{'PACKETS':>9}{'MISSED':>9}", "faint")))
-        for id, name in book.places.items():
-            node = moment.snapshot.node_name(capture.nodes[id])
-            missed = book.missed[id]
-            counts = line(f"{number(book.caught[id]):>9}", (f"{number(missed):>9}", "warn" if missed else "muted"))
+        for id, name in connections.containers.items():
+            node = ctx.snapshot.node_name(capture.nodes[id])
+            missed = connections.missed[id]
+            counts = line(
+                f"{number(connections.captured[id]):>9}", (f"{number(missed):>9}", "warn" if missed else "muted")
+            )
             rows.append(line(f"{name[:22]:<24}", (f"{node[:14]:<16}", "muted"), counts))
-    elif missed := sum(book.missed.values()):
+    elif missed := sum(connections.missed.values()):
         rows.append(line((f"{sym('look')} {number(missed)} packets missed: more came than could be read", "warn")))
     rows.append(_file(capture, cells))
     return rows
@@ -140,10 +145,10 @@ def _file(capture: Capture, cells: int) -> Line:
     if file is None:
         return line((f"{sym('ended')} ", "muted"), "no file is written")
     room = f"   {size(file.size)} of {size(file.limit)}"
-    most = f", the first {capture.wanted.most} bytes of each packet" if cells >= _NARROW else ""
-    path = cut_text(clean(short(file.path)), max(10, cells - 2 - len(room + most)), "l")
+    snap_note = f", the first {capture.options.snaplen} bytes of each packet" if cells >= _NARROW else ""
+    path = cut_text(clean(abbreviate(file.path)), max(10, cells - 2 - len(room + snap_note)), "l")
     sign = (f"{sym('ended')} ", "muted") if capture.ended else (f"{sym('ok')} ", "ok")
-    return line(sign, path, (room + most, "muted"))
+    return line(sign, path, (room + snap_note, "muted"))
 
 
 def capture_table(
@@ -151,9 +156,9 @@ def capture_table(
 ) -> TableSpec[Packet]:
     """The list of one capture; ``packets`` are those to show."""
 
-    def detail(packet: Packet, moment: Moment, cells: int) -> Detail:
-        found = capture()
-        return _detail(packet, moment, cells, found) if found is not None else Detail("", ())
+    def detail(packet: Packet, ctx: RenderContext, cells: int) -> Detail:
+        current = capture()
+        return _detail(packet, ctx, cells, current) if current is not None else Detail("", ())
 
     return TableSpec(
         id="capture",
@@ -169,7 +174,7 @@ def capture_table(
             text_column("to", "TO", 16, lambda p, m: p.target, cut="m", keep=True, narrow=9),
             Column("what", "WHAT", 0, _what, keep=True),
             Column("bytes", "BYTES", 6, lambda p, m: number(p.head.size) if p.data else "", align="r", narrow=0),
-            Column("arrived", "ARRIVED", 7, lambda p, m: (_fate(p),), keep=True),
+            Column("arrived", "ARRIVED", 7, lambda p, m: (_delivery(p),), keep=True),
         ),
         order=("time",),
         filters={

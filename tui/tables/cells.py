@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import TypedDict, TypeVar, Unpack
 
 from backends.state.severity import rank
-from tui.tables.spec import Column, Moment
+from tui.tables.spec import Column, RenderContext
 from tui.text.ago import age
 from tui.text.fit import image_line
 from tui.text.span import Align, Cut, Line
@@ -29,10 +29,15 @@ class ColumnOptions(TypedDict, total=False):
 
 
 def text_column(
-    id: str, title: str, width: int, text: Callable[[R, Moment], str], tone: str = "", **options: Unpack[ColumnOptions]
+    id: str,
+    title: str,
+    width: int,
+    text: Callable[[R, RenderContext], str],
+    tone: str = "",
+    **options: Unpack[ColumnOptions],
 ) -> Column[R]:
     """A column that sorts by the text it shows."""
-    cell: Callable[[R, Moment], Line | str] = (lambda r, m: ((text(r, m), tone),)) if tone else text
+    cell: Callable[[R, RenderContext], Line | str] = (lambda r, m: ((text(r, m), tone),)) if tone else text
     return Column(id, title, width, cell, text, **options)
 
 
@@ -41,7 +46,7 @@ def age_column(
 ) -> Column[R]:
     """``41d``, muted; the youngest come first, those not known last."""
 
-    def sort(row: R, _: Moment) -> float:
+    def sort(row: R, _: RenderContext) -> float:
         at = since(row)
         return -at if at is not None else float("inf")
 
@@ -59,8 +64,8 @@ def count_column(
     id: str,
     title: str,
     width: int,
-    count: Callable[[R, Moment], float],
-    cell: Callable[[R, Moment], Line | str] | None = None,
+    count: Callable[[R, RenderContext], float],
+    cell: Callable[[R, RenderContext], Line | str] | None = None,
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
     """Counts and sizes, the highest first; ``cell`` shows them in another way than as a number."""
@@ -69,22 +74,25 @@ def count_column(
 
 
 def state_column(
-    width: int, cell: Callable[[R, Moment], Line], word: Callable[[R, Moment], str], **options: Unpack[ColumnOptions]
+    width: int,
+    cell: Callable[[R, RenderContext], Line],
+    status: Callable[[R, RenderContext], str],
+    **options: Unpack[ColumnOptions],
 ) -> Column[R]:
     """States, the worst first; ``word`` is the one that ``state_sort`` ranks."""
     options = {"keep": True, "sort_key": "S", **options}
-    return Column("state", "STATE", width, cell, lambda r, m: state_sort(word(r, m)), **options)
+    return Column("state", "STATE", width, cell, lambda r, m: state_sort(status(r, m)), **options)
 
 
 def node_column(width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]) -> Column[R]:
     """The node of a row; shows ``none`` while it has none."""
 
-    def cell(row: R, moment: Moment) -> Line:
+    def cell(row: R, ctx: RenderContext) -> Line:
         id = node_id(row)
-        return muted(none) if none and not id else node_cell(id, moment)
+        return muted(none) if none and not id else node_cell(id, ctx)
 
-    def sort(row: R, moment: Moment) -> str:
-        return moment.snapshot.node_name(node_id(row))
+    def sort(row: R, ctx: RenderContext) -> str:
+        return ctx.snapshot.node_name(node_id(row))
 
     options = {"cut": "m", "keep": True, "sort_key": "O", **options}
     return Column("node", "NODE", width, cell, sort, **options)
@@ -96,14 +104,14 @@ def image_column(width: int, image: Callable[[R], str], **options: Unpack[Column
     return Column("image", "IMAGE", width, lambda r, m: image_line(image(r)), lambda r, m: image(r), **options)
 
 
-def state_sort(word: str) -> tuple[int, str]:
+def state_sort(status: str) -> tuple[int, str]:
     """Worst first, then by word."""
-    return (rank(word), word)
+    return (rank(status), status)
 
 
-def age_cell(since: float | None, moment: Moment) -> Line:
+def age_cell(since: float | None, ctx: RenderContext) -> Line:
     """``41d``, muted; empty where it is not known."""
-    return ((age(since, moment.now), "muted"),)
+    return ((age(since, ctx.now), "muted"),)
 
 
 def muted(text: str) -> Line:
@@ -116,16 +124,16 @@ def count_cell(count: int) -> Line:
     return ((f"{count:,}", "" if count else "muted"),)
 
 
-def node_cell(node_id: str, moment: Moment) -> Line:
+def node_cell(node_id: str, ctx: RenderContext) -> Line:
     """The node's name: this node plain, others muted."""
-    here = not node_id or node_id == moment.snapshot.node_id
-    return ((moment.snapshot.node_name(node_id), "" if here else "muted"),)
+    is_local = not node_id or node_id == ctx.snapshot.node_id
+    return ((ctx.snapshot.node_name(node_id), "" if is_local else "muted"),)
 
 
-def names_cell(names: Iterable[str], nothing: str = "") -> Line:
+def names_cell(names: Iterable[str], placeholder: str = "") -> Line:
     """Names one after another; ``nothing`` (faint) where there is none."""
     text = ", ".join(names)
-    return ((text, ""),) if text else ((nothing, "faint"),)
+    return ((text, ""),) if text else ((placeholder, "faint"),)
 
 
 def labels_text(labels: Mapping[str, str]) -> str:

@@ -9,9 +9,9 @@ from backends.redaction import redacted_text
 from backends.state.projects import projects
 from backends.state.relations import relations
 from backends.state.severity import severity
-from tui.details.container import container_detail, container_name, container_state_line, container_word, is_past
+from tui.details.container import container_detail, container_name, container_state_line, container_status, is_past
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.tables.cells import (
     age_column,
     image_column,
@@ -22,8 +22,8 @@ from tui.tables.cells import (
     text_column,
 )
 from tui.tables.load import load_columns, load_measures
-from tui.tables.spec import Column, Moment, Record, TableSpec
-from tui.tables.unasked import asked_note, unasked_rows
+from tui.tables.spec import Column, Record, RenderContext, TableSpec
+from tui.tables.unconnected import coverage_note, unconnected_rows
 from tui.text.ago import age, stamp
 from tui.text.span import Line
 
@@ -40,32 +40,32 @@ class ContainerRow(Value, frozen=True, kw_only=True):
         return self.container.key
 
 
-def _containers(snapshot: Snapshot, place: Place) -> Iterable[Container]:
-    scope = place.scope[-1] if place.scope else None
+def _containers(snapshot: Snapshot, location: Location) -> Iterable[Container]:
+    scope = location.scope[-1] if location.scope else None
     if scope is None:
         return snapshot.containers.values()
-    known = relations(snapshot)
+    related = relations(snapshot)
     if scope.kind is Kind.NODE:
-        return known.containers_on(scope.id)
+        return related.containers_on(scope.id)
     if scope.kind is Kind.SERVICE:
-        return known.containers_of(scope.id)
+        return related.containers_of(scope.id)
     if scope.kind is Kind.STACK:
-        return known.containers_of_stack(scope.id)
+        return related.containers_of_stack(scope.id)
     if scope.kind is Kind.PROJECT:
         return projects(snapshot)[scope.id].containers if scope.id in projects(snapshot) else ()
-    return known.users(scope).containers
+    return related.users(scope).containers
 
 
 def _make(container: Container, snapshot: Snapshot) -> ContainerRow:
     return ContainerRow(container=container, name=container_name(container, snapshot))
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[ContainerRow]:
-    return [_make(c, snapshot) for c in _containers(snapshot, place)]
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[ContainerRow]:
+    return [_make(c, snapshot) for c in _containers(snapshot, location)]
 
 
-def _inside(container: Container, snapshot: Snapshot, place: Place) -> bool:
-    scope = place.scope[-1] if place.scope else None
+def _in_scope(container: Container, snapshot: Snapshot, location: Location) -> bool:
+    scope = location.scope[-1] if location.scope else None
     if scope is None:
         return True
     if scope.kind is Kind.NODE:
@@ -75,59 +75,59 @@ def _inside(container: Container, snapshot: Snapshot, place: Place) -> bool:
     if scope.kind is Kind.STACK:
         return container.stack == scope.id
     if scope.kind is Kind.PROJECT:
-        return container in _containers(snapshot, place)
+        return container in _containers(snapshot, location)
     return any(c.id == container.id for c in relations(snapshot).users(scope).containers)
 
 
-def _row(snapshot: Snapshot, place: Place, key: Key) -> ContainerRow | None:
+def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | None:
     container = snapshot.containers.get(key.id)
-    if container is None or not _inside(container, snapshot, place):
+    if container is None or not _in_scope(container, snapshot, location):
         return None
     return _make(container, snapshot)
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Changed containers, those of changed tasks, and renamed ones of changed services; a node touches all, and so
     does our own engine where it names the machine."""
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
         return None
-    known = relations(snapshot)
+    related = relations(snapshot)
     keys: set[Key] = set()
     for key in changes.keys:
         if key.kind is Kind.CONTAINER:
             keys.add(key)
         elif key.kind is Kind.TASK:
             task = snapshot.tasks.get(key.id)
-            container = known.container_of(task) if task else None
+            container = related.container_of(task) if task else None
             if container is not None:
                 keys.add(container.key)
         elif key.kind is Kind.SERVICE:
-            for task in known.tasks_of(key.id):
-                container = known.container_of(task)
+            for task in related.tasks_of(key.id):
+                container = related.container_of(task)
                 if container is not None and not container.name.endswith(task.id):
                     keys.add(container.key)
     return keys
 
 
-def _word(row: ContainerRow, moment: Moment) -> str:
-    return container_word(row.container, moment.snapshot)[0]
+def _status(row: ContainerRow, ctx: RenderContext) -> str:
+    return container_status(row.container, ctx.snapshot)[0]
 
 
-def _state(row: ContainerRow, moment: Moment) -> Line:
-    link = moment.snapshot.links.get(row.container.node_id)
+def _state(row: ContainerRow, ctx: RenderContext) -> Line:
+    link = ctx.snapshot.links.get(row.container.node_id)
     if link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING):
-        return ((f"{sym('unknown')} {age(link.fresh or link.since, moment.now)} ago", "muted"),)
-    return container_state_line(row.container, moment)
+        return ((f"{sym('unknown')} {age(link.fresh or link.since, ctx.now)} ago", "muted"),)
+    return container_state_line(row.container, ctx)
 
 
-def _style(row: ContainerRow, moment: Moment) -> str:
-    link = moment.snapshot.links.get(row.container.node_id)
-    gone = link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING)
-    return "faint" if gone or is_past(row.container, moment.snapshot) else ""
+def _style(row: ContainerRow, ctx: RenderContext) -> str:
+    link = ctx.snapshot.links.get(row.container.node_id)
+    stale = link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING)
+    return "faint" if stale or is_past(row.container, ctx.snapshot) else ""
 
 
-def _addresses(row: ContainerRow, moment: Moment) -> str:
+def _addresses(row: ContainerRow, ctx: RenderContext) -> str:
     return " ".join(a.ipv4 or a.ipv6 for a in row.container.networks if a.ipv4 or a.ipv6)
 
 
@@ -136,18 +136,18 @@ def _ports(row: ContainerRow) -> str:
     return " ".join(sorted(shown))
 
 
-def _fault(row: ContainerRow, moment: Moment) -> bool:
-    return severity(_word(row, moment)) in ("err", "warn")
+def _fault(row: ContainerRow, ctx: RenderContext) -> bool:
+    return severity(_status(row, ctx)) in ("err", "warn")
 
 
-def _record(row: ContainerRow, moment: Moment) -> Record:
+def _record(row: ContainerRow, ctx: RenderContext) -> Record:
     """JSON of a container: ``name`` is short (``web.2``), ``full_name`` the engine's."""
     c = row.container
     return {
         "id": c.id,
         "name": row.name,
         "full_name": c.name,
-        "node": moment.snapshot.node_name(c.node_id),
+        "node": ctx.snapshot.node_name(c.node_id),
         "node_id": c.node_id,
         "state": c.state,
         "health": c.health,
@@ -173,7 +173,7 @@ def _record(row: ContainerRow, moment: Moment) -> Record:
 _COLUMNS: tuple[Column[ContainerRow], ...] = (
     text_column("name", "NAME", 24, lambda r, m: r.name, cut="m", keep=True, sort_key="N", narrow=18),
     node_column(10, lambda r: r.container.node_id),
-    state_column(16, _state, _word, narrow=14),
+    state_column(16, _state, _status, narrow=14),
     *load_columns(lambda r: r.key, shown=4),
     image_column(24, lambda r: r.container.image, drop=2, sort_key="I", narrow=18),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", drop=1, sort_key="Y"),
@@ -201,7 +201,7 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
     filters={
         "name": lambda r, m: f"{r.name} {r.container.name}",
         "node": lambda r, m: m.snapshot.node_name(r.container.node_id),
-        "state": lambda r, m: f"{_word(r, m)} {r.container.state}",
+        "state": lambda r, m: f"{_status(r, m)} {r.container.state}",
         "health": lambda r, m: r.container.health,
         "image": lambda r, m: r.container.image,
         "service": lambda r, m: r.container.service_name,
@@ -214,15 +214,15 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
         "id": lambda r, m: r.container.id,
     },
     haystack=lambda r, m: (
-        f"{r.name}\n{r.container.name}\n{m.snapshot.node_name(r.container.node_id)}\n{_word(r, m)}\n"
+        f"{r.name}\n{r.container.name}\n{m.snapshot.node_name(r.container.node_id)}\n{_status(r, m)}\n"
         f"{r.container.status}\n{r.container.image}\n{_addresses(r, m)}\n{r.container.id[:12]}"
     ),
     fault=_fault,
     record=_record,
     printed="id name node state health since image addresses ports exit+ service+ stack+ command+",
     detail=lambda r, m, cells: container_detail(r.container, m, cells),
-    note=asked_note,
-    footer=lambda m, p, cells: unasked_rows(m, p, Kind.CONTAINER, cells),
+    note=coverage_note,
+    footer=lambda m, p, cells: unconnected_rows(m, p, Kind.CONTAINER, cells),
     empty=("No containers on the connected nodes.", "n runs one from an image, like docker run."),
     needs=frozenset({Kind.CONTAINER}),
 )

@@ -10,7 +10,7 @@ from backends.state.wording import listing
 from tui.details.sheet import Sheet, one_row
 from tui.look.symbols import gauge, sym
 from tui.tables.cells import text_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import plural, size
 from tui.text.fit import wrap
 from tui.text.span import Line, line
@@ -49,21 +49,21 @@ def _amount(id: str, title: str, width: int, of: Callable[[DiskUse], int], drop:
     )
 
 
-def _share(use: DiskUse) -> float:
+def _used_fraction(use: DiskUse) -> float:
     return use.disk[0] / use.disk[1] if use.disk and use.disk[1] else 0.0
 
 
 def _gauge(use: DiskUse, cells: int) -> Line:
-    return gauge(use.disk[0], use.disk[1], cells, "warn" if _share(use) >= _FULL else "") if use.disk else ()
+    return gauge(use.disk[0], use.disk[1], cells, "warn" if _used_fraction(use) >= _FULL else "") if use.disk else ()
 
 
 def _used(use: DiskUse) -> str:
     return f"{use.disk[0] / _GIB:,.0f} of {use.disk[1] / _GIB:,.0f}" if use.disk else ""
 
 
-def _detail(use: DiskUse, moment: Moment, cells: int) -> Detail:
+def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
     freed = use.freed
-    sheet = Sheet(moment, cells)
+    sheet = Sheet(ctx, cells)
     if use.disk:
         sheet.fact("disk", f"{size(use.disk[0])} of {size(use.disk[1])} used, {size(use.disk[1] - use.disk[0])} free")
         sheet.fact("", _gauge(use, max(8, cells - 12)))
@@ -79,9 +79,13 @@ def _detail(use: DiskUse, moment: Moment, cells: int) -> Detail:
         sheet.text(("look at the data in Volumes before you remove it.", "muted"))
     largest = [(one.what, size(one.size), one.used_by or "nothing") for one in use.largest[:12]]
     sheet.grid(("Largest", "size", "used by"), largest, "lrl", "m")
-    kept = [one for one in use.largest if one.stays]
-    if kept:
-        sheet.grid(("Stays, though nothing runs from it", "why"), [(one.what, one.stays) for one in kept[:6]], cuts="m")
+    retained = [one for one in use.largest if one.keep_reason]
+    if retained:
+        sheet.grid(
+            ("Stays, though nothing runs from it", "why"),
+            [(one.what, one.keep_reason) for one in retained[:6]],
+            cuts="m",
+        )
     sheet.gap()
     sheet.text(("Layers that images share count once; an image frees only what no other one needs.", "muted"))
     command = "docker system df -v"
@@ -96,17 +100,17 @@ def _detail(use: DiskUse, moment: Moment, cells: int) -> Detail:
     return Detail(use.node, sheet.lines, compact, command)
 
 
-def _below(uses: Sequence[DiskUse], cells: int) -> list[Line]:
+def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
     """The sum, and nodes that could not be asked."""
-    known, missing = [one for one in uses if not one.problem], [one for one in uses if one.problem]
+    measured, missing = [one for one in uses if not one.problem], [one for one in uses if one.problem]
     out: list[Line] = []
-    if known:
-        frees = f"A clean-up frees {size(sum(one.frees for one in known))} on {plural(len(known), 'node')}"
-        out.append(line("  ", f"{frees}, of {size(sum(one.total for one in known))} that docker takes."))
-    if filters := next((use.clean_up.filters for use in known if use.clean_up.filters), ()):
+    if measured:
+        frees = f"A clean-up frees {size(sum(one.frees for one in measured))} on {plural(len(measured), 'node')}"
+        out.append(line("  ", f"{frees}, of {size(sum(one.total for one in measured))} that docker takes."))
+    if filters := next((use.clean_up.filters for use in measured if use.clean_up.filters), ()):
         text = f"Docker's pruneFilters apply: {', '.join(filters)}."
         out.append(line("  ", (wrap(text, max(20, cells - 4), limit=1)[0], "muted")))
-    for refusal in dict.fromkeys(use.clean_up.refusal for use in known if use.clean_up.refusal):
+    for refusal in dict.fromkeys(use.clean_up.refusal for use in measured if use.clean_up.refusal):
         out += [line("  ", (row, "warn")) for row in wrap(f"No clean-up: {refusal}.", max(20, cells - 4), limit=2)]
     for why in dict.fromkeys(one.problem for one in missing):
         names = listing([one.node for one in missing if one.problem == why])
@@ -118,9 +122,9 @@ def _below(uses: Sequence[DiskUse], cells: int) -> list[Line]:
 def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True) -> TableSpec[DiskUse]:
     """The list; ``uses`` gives what is known, ``None`` while nodes are being asked. Without ``disks`` the columns on
     the size of the disks are left out."""
-    whole: tuple[Column[DiskUse], ...] = (
-        Column("disk", "DISK", 13, lambda r, m: _gauge(r, 13), lambda r, m: (-_share(r), -r.total), drop=2),
-        Column("used", "USED", 12, lambda r, m: _used(r), lambda r, m: -_share(r), align="r", drop=3),
+    disk_columns: tuple[Column[DiskUse], ...] = (
+        Column("disk", "DISK", 13, lambda r, m: _gauge(r, 13), lambda r, m: (-_used_fraction(r), -r.total), drop=2),
+        Column("used", "USED", 12, lambda r, m: _used(r), lambda r, m: -_used_fraction(r), align="r", drop=3),
     )
     return TableSpec(
         id="disk",
@@ -130,7 +134,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         affected=lambda _, __, ___: (),
         columns=(
             text_column("name", "NODE", 12, lambda r, m: r.node, cut="m", keep=True, sort_key="N"),
-            *(whole if disks else ()),
+            *(disk_columns if disks else ()),
             _amount("images", "IMAGES", 7, lambda r: r.images),
             _amount("containers", "CONTAINERS", 10, lambda r: r.containers, 1),
             _amount("volumes", "VOLUMES", 7, lambda r: r.volumes),
@@ -140,10 +144,10 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         ),
         order=("disk",) if disks else ("total",),
         filters={"name": lambda r, m: r.node},
-        fault=lambda r, m: _share(r) >= _FULL,
+        fault=lambda r, m: _used_fraction(r) >= _FULL,
         detail=_detail,
         note=lambda m, p: "measured, in GiB",
-        footer=lambda m, p, cells: _below(uses() or (), cells),
+        footer=lambda m, p, cells: _footer(uses() or (), cells),
         empty=("No node could be asked.", "^r asks again."),
         needs=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.CONTAINER, Kind.SERVICE}),
         live=False,

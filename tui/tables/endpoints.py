@@ -14,31 +14,31 @@ from tui.details.network.endpoint import (
     endpoint_state_line,
     endpoints_of,
 )
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.cells import muted, node_column, state_column, text_column
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import Line
 
 
-def _network(snapshot: Snapshot, place: Place) -> Network | None:
-    key = next((k for k in reversed(place.scope) if k.kind is Kind.NETWORK), None)
+def _network(snapshot: Snapshot, location: Location) -> Network | None:
+    key = next((k for k in reversed(location.scope) if k.kind is Kind.NETWORK), None)
     return snapshot.networks.get(key.id) if key else None
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[EndpointRow]:
-    network = _network(snapshot, place)
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[EndpointRow]:
+    network = _network(snapshot, location)
     return endpoints_of(network, snapshot) if network else ()
 
 
-def _row(snapshot: Snapshot, place: Place, key: Key) -> EndpointRow | None:
-    network = _network(snapshot, place)
+def _row(snapshot: Snapshot, location: Location, key: Key) -> EndpointRow | None:
+    network = _network(snapshot, location)
     return endpoint_of(key, network, snapshot) if network else None
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     keys: set[Key] = set()
     for key in changes.keys:
-        if key in place.scope:
+        if key in location.scope:
             return None
         if key.kind is Kind.TASK:
             keys.add(key)
@@ -52,20 +52,20 @@ def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | 
     return keys
 
 
-def _address_sort(row: EndpointRow, moment: Moment) -> tuple[int, ...]:
+def _address_sort(row: EndpointRow, ctx: RenderContext) -> tuple[int, ...]:
     parts = row.ipv4.split(".")
     return tuple(int(p) for p in parts) if all(p.isdecimal() for p in parts) else (999,)
 
 
-def _footer(moment: Moment, place: Place, cells: int) -> Sequence[Line]:
-    network = _network(moment.snapshot, place)
+def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
+    network = _network(ctx.snapshot, location)
     if network is None or not network.is_swarm:
         return ()
-    links = moment.snapshot.links.values()
-    asked = 1 + sum(1 for link in links if link.state is LinkState.LIVE)
-    where = "this node only" if not links else f"{asked} of {len(moment.snapshot.nodes)} nodes"
-    said = f"Tasks of all nodes; load balancers and standalone containers of {where}."
-    return (((said, "faint"),),)
+    links = ctx.snapshot.links.values()
+    connected = 1 + sum(1 for link in links if link.state is LinkState.LIVE)
+    where = "this node only" if not links else f"{connected} of {len(ctx.snapshot.nodes)} nodes"
+    text = f"Tasks of all nodes; load balancers and standalone containers of {where}."
+    return (((text, "faint"),),)
 
 
 ENDPOINTS: TableSpec[EndpointRow] = TableSpec(

@@ -7,19 +7,19 @@ from collections.abc import Iterable, Sequence
 from backends.api import EventLog, Json
 from backends.model import Changes, Event, EventSource, Key, Kind, Snapshot, Value
 from backends.quoting import command_line
-from tui.details.events import clock_apart, event_action, event_key, event_node, event_object, event_time
+from tui.details.events import event_action, event_key, event_node, event_object, event_time, format_clock_skew
 from tui.details.sheet import Sheet, one_row
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, Moment, Record, TableSpec
+from tui.tables.spec import Column, Detail, Record, RenderContext, TableSpec
 from tui.text.ago import clock, stamp
 from tui.text.span import Line, line, plain
 
 #: Events the list holds at most.
 LIMIT = 5000
 #: New events in one change from which on all rows are made anew.
-_MANY = 1000
+_REBUILD_THRESHOLD = 1000
 
 
 class EventRow(Value, frozen=True, kw_only=True):
@@ -56,76 +56,76 @@ class NoEvents:
         return ()
 
 
-class _Rows:
+class _EventRows:
     """Rows of one log, and which of them are new since they were last asked for."""
 
     def __init__(self, log: EventLog) -> None:
         self._log = log
-        self._told = 0
+        self._seen = 0
         self._batch: dict[int, Event] = {}
 
-    def all(self, snapshot: Snapshot, place: Place) -> Iterable[EventRow]:
+    def all(self, snapshot: Snapshot, location: Location) -> Iterable[EventRow]:
         events = self._log.tail(LIMIT)
-        self._told = self._log.total
-        first = self._told - len(events)
+        self._seen = self._log.total
+        first = self._seen - len(events)
         rows = (EventRow(number=first + i, event=event) for i, event in enumerate(events))
-        return [row for row in rows if _inside(row.event, place)]
+        return [row for row in rows if _in_scope(row.event, location)]
 
-    def affected(self, snapshot: Snapshot, place: Place, changes: Changes) -> Iterable[Key] | None:
+    def affected(self, snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
         if any(key.kind is Kind.NODE for key in changes.keys):
             return None
-        total, told = self._log.total, self._told
-        if total == told:
+        total, seen = self._log.total, self._seen
+        if total == seen:
             return ()
-        events = self._log.after(told)
-        if total < told or len(events) != total - told or len(events) > _MANY:
+        events = self._log.after(seen)
+        if total < seen or len(events) != total - seen or len(events) > _REBUILD_THRESHOLD:
             return None
-        self._told = total
-        self._batch = {told + i: event for i, event in enumerate(events)}
-        gone = range(max(0, told - LIMIT), max(0, total - LIMIT))
-        return [Key(Kind.ENGINE, f"event/{number}") for number in (*self._batch, *gone)]
+        self._seen = total
+        self._batch = {seen + i: event for i, event in enumerate(events)}
+        evicted = range(max(0, seen - LIMIT), max(0, total - LIMIT))
+        return [Key(Kind.ENGINE, f"event/{number}") for number in (*self._batch, *evicted)]
 
-    def one(self, snapshot: Snapshot, place: Place, key: Key) -> EventRow | None:
+    def row_for(self, snapshot: Snapshot, location: Location, key: Key) -> EventRow | None:
         number = int(key.id.partition("/")[2])
         event = self._batch.get(number)
-        return EventRow(number=number, event=event) if event is not None and _inside(event, place) else None
+        return EventRow(number=number, event=event) if event is not None and _in_scope(event, location) else None
 
-    def detail(self, row: EventRow, moment: Moment, cells: int) -> Detail:
+    def detail(self, row: EventRow, ctx: RenderContext, cells: int) -> Detail:
         """Describes an event in full, with related ones around it."""
         event = row.event
-        sheet = Sheet(moment, cells)
+        sheet = Sheet(ctx, cells)
         sheet.fact("action", event_action(event))
-        sheet.fact("time", _fine(event.at, moment))
-        if apart := clock_apart(event.ahead):
-            sheet.fact("node time", _fine(event.time, moment), (f", its clock is {apart}", "muted"))
-        sheet.fact("node", event_node(event, moment.snapshot))
+        sheet.fact("time", _precise_time(event.at, ctx))
+        if skew := format_clock_skew(event.ahead):
+            sheet.fact("node time", _precise_time(event.time, ctx), (f", its clock is {skew}", "muted"))
+        sheet.fact("node", event_node(event, ctx.snapshot))
         sheet.fact(event.type or "object", event.name or event.id)
         sheet.fact("id", event.id if event.id != event.name else "")
         sheet.fact("source", _SOURCES[event.source])
         if event.text:
             sheet.head("Message")
-            sheet.words(event.text, "err" if event.severity == "err" else "")
-        self._around(sheet, row)
-        told = {key: value for key, value in event.attributes.items() if value}
-        if told:
+            sheet.verbatim(event.text, "err" if event.severity == "err" else "")
+        self._related_events(sheet, row)
+        attributes = {key: value for key, value in event.attributes.items() if value}
+        if attributes:
             sheet.head("Attributes")
-            sheet.pairs("", told)
+            sheet.pairs("", attributes)
         command = command_line("docker events --since", round(event.time - 5), "--until", round(event.time + 5))
         sheet.command(command)
         compact = (
             one_row("action", event_action(event), f"   {event.text}", cells=cells),
             one_row("object", f"{event.type} {event.name or event.id}", cells=cells),
-            one_row("node", event_node(event, moment.snapshot), cells=cells),
+            one_row("node", event_node(event, ctx.snapshot), cells=cells),
             one_row("source", _SOURCES[event.source], cells=cells),
         )
         return Detail(f"{event_object(event)} {event.action.partition(':')[0]}".strip(), sheet.lines, compact, command)
 
-    def _around(self, sheet: Sheet, row: EventRow) -> None:
-        subject = _family(row.event)
+    def _related_events(self, sheet: Sheet, row: EventRow) -> None:
+        subject = _group_name(row.event)
         if not subject:
             return
         near = [e for e in self._log.after(max(0, row.number - 60))[:120] if abs(e.at - row.event.at) <= 10]
-        same = [e for e in near if _family(e) == subject and e is not row.event]
+        same = [e for e in near if _group_name(e) == subject and e is not row.event]
         if not same:
             return
         sheet.head("Related events", "within 10 s")
@@ -144,7 +144,7 @@ _SOURCES = {
 }
 
 
-def _family(event: Event) -> str:
+def _group_name(event: Event) -> str:
     """The service (or else the object) that groups related events."""
     service = event.attributes.get("com.docker.swarm.service.name", "")
     if service:
@@ -154,16 +154,16 @@ def _family(event: Event) -> str:
     return event.name or event.id
 
 
-def _inside(event: Event, place: Place) -> bool:
-    if not place.scope:
+def _in_scope(event: Event, location: Location) -> bool:
+    if not location.scope:
         return True
-    scope = place.scope[-1]
+    scope = location.scope[-1]
     if scope.kind is Kind.NODE:
         return scope.id in (event.node_id, event.id)
     if scope.kind is Kind.STACK:
         return event.attributes.get("com.docker.stack.namespace") == scope.id or event.name.startswith(f"{scope.id}_")
-    wanted = scope.id.rpartition("/")[2] if scope.kind in (Kind.VOLUME, Kind.IMAGE) else scope.id
-    return wanted in (
+    object_id = scope.id.rpartition("/")[2] if scope.kind in (Kind.VOLUME, Kind.IMAGE) else scope.id
+    return object_id in (
         event.id,
         event.attributes.get("com.docker.swarm.service.id"),
         event.attributes.get("com.docker.swarm.task.id"),
@@ -171,61 +171,61 @@ def _inside(event: Event, place: Place) -> bool:
     )
 
 
-def _fine(time: float, moment: Moment) -> Line:
-    return line(clock(time, moment.now), f".{int(time * 1000) % 1000:03d}")
+def _precise_time(time: float, ctx: RenderContext) -> Line:
+    return line(clock(time, ctx.now), f".{int(time * 1000) % 1000:03d}")
 
 
 def _dash(row: EventRow, cells: int, cell: Line) -> Line:
     return ((sym("gap") * cells, "warn"),) if row.is_mark else cell
 
 
-def _action(row: EventRow, moment: Moment) -> Line:
+def _action(row: EventRow, ctx: RenderContext) -> Line:
     """With a star for what the engine did not say: this column is there in every width."""
     star = "*" if row.event.source is EventSource.DERIVED else ""
     return (*event_action(row.event), (star, "faint"))
 
 
-def _what(row: EventRow, moment: Moment) -> Line:
+def _what(row: EventRow, ctx: RenderContext) -> Line:
     if not row.is_mark:
         return line(row.event.text)
     return line((row.event.text, "warn"), (f" {sym('gap') * 12}", "warn"))
 
 
-def _footer(moment: Moment, place: Place, cells: int) -> Sequence[Line]:
+def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
     return ((("* found by polling: engines send no event for it", "faint"),),)
 
 
-def _record(row: EventRow, moment: Moment) -> Record:
+def _record(row: EventRow, ctx: RenderContext) -> Record:
     """JSON of an event. ``source`` is ``engine``, or ``derived``, ``gap`` and ``stream`` for dnet-tui's own;
     ``time_nano`` is by the clock there, which is ``clock_ahead`` seconds ahead, and ``time`` by ours."""
-    found, snapshot = row.event, moment.snapshot
+    event, snapshot = row.event, ctx.snapshot
     return {
-        "time": stamp(found.at),
-        "time_nano": found.time_nano or int(found.time * 1e9),
-        "clock_ahead": round(found.ahead, 3),
-        "node": event_node(found, snapshot) or snapshot.node_name(found.node_id),
-        "node_id": found.node_id,
-        "source": found.source.value,
-        "scope": found.scope,
-        "type": found.type,
-        "action": found.action,
-        "id": found.id,
-        "name": found.name,
-        "severity": found.severity,
-        "text": found.text,
-        "attributes": dict[str, Json](found.attributes),
+        "time": stamp(event.at),
+        "time_nano": event.time_nano or int(event.time * 1e9),
+        "clock_ahead": round(event.ahead, 3),
+        "node": event_node(event, snapshot) or snapshot.node_name(event.node_id),
+        "node_id": event.node_id,
+        "source": event.source.value,
+        "scope": event.scope,
+        "type": event.type,
+        "action": event.action,
+        "id": event.id,
+        "name": event.name,
+        "severity": event.severity,
+        "text": event.text,
+        "attributes": dict[str, Json](event.attributes),
     }
 
 
 def events_table(log: EventLog) -> TableSpec[EventRow]:
     """The list of one cluster's events."""
-    rows = _Rows(log)
+    rows = _EventRows(log)
     return TableSpec(
         id="events",
         title="Events",
         kind=None,
         rows=rows.all,
-        row=rows.one,
+        row=rows.row_for,
         subject=lambda r: event_key(r.event),
         affected=rows.affected,
         columns=(

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING
 from backends.model import Key, Kind
 from tui.details.sheet import Sheet, one_row
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock, size
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
     # Loaded with the first folder, not at every start.
-    from backends.files.editing import Content
+    from backends.files.editing import FileContent
     from backends.files.folder import Entry
 
 _KINDS = {stat.S_IFLNK: "link", stat.S_IFSOCK: "socket", stat.S_IFIFO: "pipe", stat.S_IFDIR: "folder"}
@@ -27,13 +27,13 @@ def file_key(name: str) -> Key:
     return Key(Kind.ENGINE, f"file/{name}")
 
 
-def _name(entry: Entry, _: Moment) -> Line:
+def _name(entry: Entry, _: RenderContext) -> Line:
     if entry.is_folder:
         return line((entry.name, "accent"), "" if entry.name == ".." else ("/", "muted"))
     return line(entry.name, ("@", "muted")) if entry.is_link else line(entry.name)
 
 
-def _order(entry: Entry, _: Moment) -> tuple[int, str]:
+def _order(entry: Entry, _: RenderContext) -> tuple[int, str]:
     return (0 if entry.name == ".." else 1 if entry.is_folder else 2, entry.name.lower())
 
 
@@ -43,27 +43,27 @@ def _size(entry: Entry) -> str:
     return size(entry.size) if entry.is_file else _KINDS.get(stat.S_IFMT(entry.mode), "device")
 
 
-def _detail(entry: Entry, moment: Moment, cells: int, content: Content | str | None) -> Detail:
+def _detail(entry: Entry, ctx: RenderContext, cells: int, content: FileContent | str | None) -> Detail:
     if entry.name == "..":
         return Detail("..", line_of("The folder above."))
-    sheet = Sheet(moment, cells)
+    sheet = Sheet(ctx, cells)
     about = f"{entry.owner}, {stat.S_IMODE(entry.mode):04o}"
     sheet.fact("owner", about)
     sheet.fact("size", _size(entry))
-    sheet.fact("changed", clock(entry.changed, moment.now))
+    sheet.fact("changed", clock(entry.changed, ctx.now))
     if isinstance(content, str):
         sheet.gap()
-        sheet.words(content, "muted")
+        sheet.verbatim(content, "muted")
     elif content is not None:
         if not content.is_text:
             sheet.gap()
             sheet.text(("It is no text.", "muted"))
         else:
-            sheet.head("Text", "" if content.whole else f"the first {size(len(content.data))}")
+            sheet.head("Text", "" if content.is_complete else f"the first {size(len(content.data))}")
             rows = content.data.decode("utf-8", "replace").splitlines()
             wide = len(str(len(rows)))
             sheet.rows += [line((f"{number:>{wide}}  ", "faint"), row) for number, row in enumerate(rows, 1)]
-    compact = (one_row("file", f"{about}   {_size(entry)}   {clock(entry.changed, moment.now)}", cells=cells),)
+    compact = (one_row("file", f"{about}   {_size(entry)}   {clock(entry.changed, ctx.now)}", cells=cells),)
     text = tuple(sheet.rows[next((at for at, row in enumerate(sheet.rows) if row and row[0][0] == "Text"), 99) + 1 :])
     return Detail(entry.name, sheet.lines, (*compact, *text))
 
@@ -75,8 +75,8 @@ def line_of(text: str) -> tuple[Line, ...]:
 
 def files_table(
     entries: Callable[[], Sequence[Entry]],
-    content: Callable[[Entry], Content | str | None] = lambda _: None,
-    footer: Callable[[Moment, int], Sequence[Line]] = lambda _, __: (),
+    content: Callable[[Entry], FileContent | str | None] = lambda _: None,
+    footer: Callable[[RenderContext, int], Sequence[Line]] = lambda _, __: (),
 ) -> TableSpec[Entry]:
     """The list of one folder. ``content`` gives what was read of a file, or why nothing was."""
     return TableSpec(
@@ -114,7 +114,7 @@ def files_table(
     )
 
 
-def inside(folder: str, name: str) -> str:
+def entry_path(folder: str, name: str) -> str:
     """Path of an entry; ``..`` is the folder above."""
     return posixpath.normpath(posixpath.join(folder, name))
 

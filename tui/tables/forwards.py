@@ -10,7 +10,7 @@ from backends.model import Key, Kind
 from tui.details.sheet import Sheet, one_row
 from tui.look.symbols import sym
 from tui.tables.cells import muted, node_column, text_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import plural, size
 from tui.text.span import Line, line
 
@@ -24,34 +24,34 @@ def _state(forward: Forward) -> Line:
         return line((f"{sym('look')} ", "warn"), (f"{forward.refused} refused", "warn"))
     if forward.problem:
         return line((f"{sym('fail')} ", "err"), ("failed", "err"))
-    if forward.now:
-        return line((f"{sym('ok')} ", "ok"), plural(forward.now, "connection"))
+    if forward.active:
+        return line((f"{sym('ok')} ", "ok"), plural(forward.active, "connection"))
     return line((f"{sym('ended')} ", "muted"), ("waiting", "muted"))
 
 
-def _detail(forward: Forward, moment: Moment, cells: int) -> Detail:
-    passed = f"{size(forward.sent)} sent, {size(forward.received)} received, {plural(forward.total, 'connection')}"
-    sheet = Sheet(moment, cells)
+def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
+    traffic = f"{size(forward.sent)} sent, {size(forward.received)} received, {plural(forward.total, 'connection')}"
+    sheet = Sheet(ctx, cells)
     sheet.fact("state", _state(forward))
-    sheet.fact("here", (forward.listens, "strong bold"))
+    sheet.fact("here", (forward.listen_address, "strong bold"))
     sheet.fact("leads to", f"port {forward.port} of {forward.name}")
     sheet.fact("open to", forward.access, (f"; {forward.refused} refused" if forward.refused else "", "warn"))
-    sheet.fact("way", forward.way)
-    sheet.fact("passed", passed)
+    sheet.fact("way", forward.route)
+    sheet.fact("passed", traffic)
     if forward.problem:
         sheet.head("Last connection")
-        sheet.words(forward.problem, "err")
+        sheet.verbatim(forward.problem, "err")
     sheet.gap()
     sheet.text(("It ends with dnet-tui. If the swarm replaces the container, the new one takes over.", "muted"))
-    words = ["dnet-tui", "forward", forward.name, "--port", str(forward.port), "--local", str(forward.local)]
-    command = quoting.join([*words, *(["--all-users"] if forward.users is None else [])])
+    args = ["dnet-tui", "forward", forward.name, "--port", str(forward.port), "--local", str(forward.local)]
+    command = quoting.join([*args, *(["--all-users"] if forward.users is None else [])])
     sheet.command(command)
     compact = (
         one_row(
             "state", line(_state(forward), ("   " + forward.problem if forward.problem else "", "err")), cells=cells
         ),
-        one_row("way", f"{forward.way}; open to {forward.access}", cells=cells),
-        one_row("passed", passed, cells=cells),
+        one_row("way", f"{forward.route}; open to {forward.access}", cells=cells),
+        one_row("passed", traffic, cells=cells),
     )
     return Detail(f"{forward.name} port {forward.port}", sheet.lines, compact, command)
 
@@ -67,11 +67,11 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            text_column("here", "HERE", 22, lambda f, m: f.listens, keep=True, sort_key="L"),
+            text_column("here", "HERE", 22, lambda f, m: f.listen_address, keep=True, sort_key="L"),
             text_column("name", "CONTAINER", 20, lambda f, m: f.name, cut="m", keep=True, sort_key="N"),
             Column("port", "PORT", 5, lambda f, m: str(f.port), lambda f, m: f.port, align="r", keep=True),
             node_column(12, lambda f: f.node_id, drop=3),
-            Column("state", "STATE", 15, lambda f, m: _state(f), lambda f, m: -f.now, keep=True, sort_key="S"),
+            Column("state", "STATE", 15, lambda f, m: _state(f), lambda f, m: -f.active, keep=True, sort_key="S"),
             Column("sent", "SENT", 9, lambda f, m: muted(size(f.sent)), lambda f, m: f.sent, align="r", drop=2),
             Column(
                 "received",
@@ -82,7 +82,7 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
                 align="r",
                 drop=2,
             ),
-            text_column("way", "WAY", 0, lambda f, m: f.way, "muted", drop=1),
+            text_column("way", "WAY", 0, lambda f, m: f.route, "muted", drop=1),
         ),
         order=("here",),
         fault=lambda f, m: bool(f.problem),

@@ -11,27 +11,27 @@ from backends.state.relations import relations
 from backends.state.service_health import task_word
 from tui.look.symbols import state_of
 from tui.tables.nodes import NODES
-from tui.tables.spec import Moment, TableSpec
+from tui.tables.spec import RenderContext, TableSpec
 from tui.text.fit import cut_line, line_width
 from tui.text.span import Line, Span
 
 #: Columns of the nodes that stay.
-_KEPT = ("name", "role", "state", "availability", "tasks", "cpu", "memory")
+_COLUMN_IDS = ("name", "role", "state", "availability", "tasks", "cpu", "memory")
 #: Cells in front of the tasks.
 _INDENT = 4
 
 
-def _tasks(node: Node, moment: Moment, cells: int) -> Sequence[Line]:
+def _tasks(node: Node, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """``●●◐ shop_api  ● shop_web``, no service parted between two rows."""
-    known = relations(moment.snapshot)
-    signs: dict[str, list[Span]] = {}
-    for task in known.tasks_on(node.id):
-        service = moment.snapshot.services.get(task.service_id)
+    related = relations(ctx.snapshot)
+    symbols: dict[str, list[Span]] = {}
+    for task in related.tasks_on(node.id):
+        service = ctx.snapshot.services.get(task.service_id)
         if service is not None and not task.is_over:
-            signs.setdefault(service.name, []).append(state_of(task_word(task, node)))
+            symbols.setdefault(service.name, []).append(state_of(task_word(task, node)))
     rows: list[Line] = [()]
-    for name in sorted(signs):
-        chip = (*signs[name], (f" {name}  ", ""))
+    for name in sorted(symbols):
+        chip = (*symbols[name], (f" {name}  ", ""))
         if rows[-1] and line_width((*rows[-1], *chip)) > cells - _INDENT:
             rows.append(())
         rows[-1] = (*rows[-1], *chip)
@@ -43,7 +43,7 @@ GRID: TableSpec[Node] = replace(
     NODES,
     id="grid",
     title="Grid",
-    columns=tuple(replace(column, wide=False) for column in NODES.columns if column.id in _KEPT),
+    columns=tuple(replace(column, wide=False) for column in NODES.columns if column.id in _COLUMN_IDS),
     under=_tasks,
     depends=frozenset({Kind.TASK, Kind.SERVICE}),
     record=None,

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 from backends.model import Key, Kind, Snapshot
 from tui.details.command import command_lines
 from tui.details.sheet import Sheet, one_row
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from backends.change.run.journal import JournalEntry
 
 #: (symbol, token, word) of each ``backends.change.run.journal.Ending``.
-_ENDINGS = MappingProxyType(
+_OUTCOMES = MappingProxyType(
     {
         "sent": ("unknown", "warn", "unknown"),
         "taken": ("changing", "chg", "in progress"),
@@ -46,8 +46,8 @@ def journal_key(entry: JournalEntry) -> Key:
 
 def outcome_line(entry: JournalEntry) -> Line:
     """``✓ done``."""
-    symbol, tone, word = _ENDINGS.get(entry.outcome, ("unknown", "warn", entry.outcome))
-    return line((f"{sym(symbol)} ", tone), (word, tone))
+    symbol, tone, label = _OUTCOMES.get(entry.outcome, ("unknown", "warn", entry.outcome))
+    return line((f"{sym(symbol)} ", tone), (label, tone))
 
 
 def _took(entry: JournalEntry) -> str:
@@ -56,18 +56,18 @@ def _took(entry: JournalEntry) -> str:
     return f"{entry.seconds:.1f} s" if entry.seconds < 10 else f"{round(entry.seconds)} s"
 
 
-def _detail(entry: JournalEntry, moment: Moment, cells: int) -> Detail:
+def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
     """Describes a change: its outcome, its plan, the requests sent, and how to undo it."""
     sent = entry.outcome not in ("cancelled", "dry run")
-    sheet = Sheet(moment, cells)
+    sheet = Sheet(ctx, cells)
     sheet.fact("outcome", outcome_line(entry), f"   {_took(entry)}" if _took(entry) else "")
-    sheet.fact("sent", clock(entry.time, moment.now))
+    sheet.fact("sent", clock(entry.time, ctx.now))
     sheet.fact("context", entry.context, f"   Swarm {entry.swarm[:12]}" if entry.swarm else "")
     sheet.fact("changes", entry.what)
     if entry.detail and sent:
         sheet.head("Outcome")
         bad = entry.outcome in ("failing", "refused")
-        sheet.words(entry.detail, "err" if bad else "")
+        sheet.verbatim(entry.detail, "err" if bad else "")
     if entry.told:
         sheet.head("Plan")
         for text in entry.told[:12]:
@@ -77,7 +77,7 @@ def _detail(entry: JournalEntry, moment: Moment, cells: int) -> Detail:
         for text in entry.sent:
             sheet.text(text, hang=2)
     if entry.undo and sent:
-        sheet.head("Undo", line((moment.hint("u"), "strong bold"), (" undoes it", "muted")))
+        sheet.head("Undo", line((ctx.hint("u"), "strong bold"), (" undoes it", "muted")))
         sheet.text(entry.undo)
     elif entry.lost:
         sheet.head("Undo")
@@ -85,7 +85,7 @@ def _detail(entry: JournalEntry, moment: Moment, cells: int) -> Detail:
         sheet.text((entry.lost, "muted"))
     sheet.command(entry.line)
     compact = (
-        cut_line(line(outcome_line(entry), (f"   {clock(entry.time, moment.now)}   {entry.context}", "muted")), cells),
+        cut_line(line(outcome_line(entry), (f"   {clock(entry.time, ctx.now)}   {entry.context}", "muted")), cells),
         # Whole: in the list it is cut, and what is further down can be scrolled to.
         *command_lines(entry.line, cells, "strong"),
         one_row("result", entry.detail, cells=cells),
@@ -94,8 +94,8 @@ def _detail(entry: JournalEntry, moment: Moment, cells: int) -> Detail:
     return Detail(entry.what or "change", sheet.lines, compact, entry.line)
 
 
-def _footer(where: str) -> Callable[[Moment, Place, int], Sequence[Line]]:
-    def rows(_: Moment, __: Place, cells: int) -> Sequence[Line]:
+def _footer(where: str) -> Callable[[RenderContext, Location, int], Sequence[Line]]:
+    def rows(_: RenderContext, __: Location, cells: int) -> Sequence[Line]:
         texts = (
             f"Stored in {where}, readable by you only. Changes by others are in Events.",
             "Never in it: tokens, passwords, secrets, values of names with PASSWORD, TOKEN or KEY.",
@@ -108,7 +108,7 @@ def _footer(where: str) -> Callable[[Moment, Place, int], Sequence[Line]]:
 def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> TableSpec[JournalEntry]:
     """The list of one journal; ``entries`` gives its changes in any order, ``where`` says where it is kept."""
 
-    def rows(_: Snapshot, __: Place) -> Iterable[JournalEntry]:
+    def rows(_: Snapshot, __: Location) -> Iterable[JournalEntry]:
         return entries()
 
     return TableSpec(

@@ -9,7 +9,7 @@ from backends.model import Key
 from backends.model.load import Load
 from backends.state.load import load_of
 from tui.details.load import cpu_line, memory_line, rate_line
-from tui.tables.spec import Column, Moment
+from tui.tables.spec import Column, RenderContext
 from tui.text.span import Line
 
 R = TypeVar("R")
@@ -19,7 +19,7 @@ LOAD = "load"
 
 
 #: Title, width, cell and value of each column.
-_FIGURES: tuple[tuple[str, int, Callable[[Load], Line], Callable[[Load], float]], ...] = (
+_METRICS: tuple[tuple[str, int, Callable[[Load], Line], Callable[[Load], float]], ...] = (
     ("CPU", 8, cpu_line, lambda load: load.cpu),
     ("MEMORY", 10, memory_line, lambda load: load.memory),
     ("NET", 8, lambda load: rate_line(load.network), lambda load: load.network),
@@ -34,7 +34,7 @@ def load_columns(
     them, the others where it is sorted by one of them."""
 
     def column(at: int) -> Column[R]:
-        title, width, cell, value = _FIGURES[at]
+        title, width, cell, value = _METRICS[at]
         return Column(
             ids[at],
             title,
@@ -52,7 +52,7 @@ def load_columns(
     return tuple(map(column, range(len(ids))))
 
 
-def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, Moment], float]]:
+def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
     """Fields of the filter: ``cpu>50%``, ``mem>1g``, ``net>1m``, ``disk>1m``, and what scripts are told by name. Those
     with ``%`` are for values in percent."""
     cpu, memory = _value(key, lambda load: load.cpu), _value(key, lambda load: load.memory)
@@ -71,6 +71,6 @@ def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, Moment],
     }
 
 
-def _value(key: Callable[[R], Key], value: Callable[[Load], float]) -> Callable[[R, Moment], float]:
+def _value(key: Callable[[R], Key], value: Callable[[Load], float]) -> Callable[[R, RenderContext], float]:
     """A figure of a row; below all others where it is not known."""
     return lambda r, m: value(load) if (load := load_of(m.snapshot, key(r))) is not None else -1.0

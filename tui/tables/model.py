@@ -9,12 +9,12 @@ from typing import Any, Generic, TypeVar
 from msgspec import Struct, field
 
 from backends.model import Changes, Key, Snapshot
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.ranking import Rank, ranker
-from tui.tables.spec import Moment, TableSpec
+from tui.tables.spec import RenderContext, TableSpec
 
 R = TypeVar("R")
-Predicate = Callable[[Any, Moment], bool]
+Predicate = Callable[[Any, RenderContext], bool]
 
 
 class Delta(Struct):
@@ -35,71 +35,71 @@ class TableModel(Generic[R]):
     somebody works in it. New rows come in where they sort; :meth:`settle` puts all right.
     """
 
-    def __init__(self, spec: TableSpec[R], place: Place) -> None:
+    def __init__(self, spec: TableSpec[R], location: Location) -> None:
         self.spec = spec
-        self.place = place
-        self.moment: Moment | None = None
+        self.location = location
+        self.ctx: RenderContext | None = None
         self.rows: dict[Key, R] = {}
         """All rows in the place's scope."""
         self.order: list[Key] = []
         """Keys of the rows shown, from the top. Read only."""
         self.predicate: Predicate | None = None
-        self.faults = place.faults
-        self.sort = place.sort
-        self.reverse = place.reverse
+        self.faults = location.faults
+        self.sort = location.sort
+        self.reverse = location.reverse
         self.cursor: Key | None = None
-        self.wanted: Key | None = place.cursor
+        self.pending_cursor: Key | None = location.cursor
         """Where the cursor goes as soon as that row is there, unless it is moved before; nowhere else until then."""
         self.lost: tuple[Key, int] | None = None
         """The row under the cursor that went by itself, and its place: nothing has the cursor until it is moved, or
         that row is back."""
-        self._left: Key | None = None
+        self._last_cursor: Key | None = None
         """Where the cursor was when a filter hid the last row: it goes back if that row is among the first that
         return."""
         self.marks: dict[Key, None] = {}
         """In the order they were set."""
-        self.unmarked = False
+        self.marks_lost = False
         """Whether the last marked row went by itself: what was meant is gone, and the cursor stands elsewhere."""
         self.settled = True
         """Whether every row stands where it sorts."""
         self._ranks: list[Rank] = []
         self._rank_of: dict[Key, Rank] = {}
         self._rank = ranker(spec, self.sort, self.reverse)
-        self._known: dict[Key, Rank] = {}
+        self._rank_cache: dict[Key, Rank] = {}
         """Ranks of rows, shown or not, from the top: what is filtered again and again need not be sorted again."""
 
     # Rows
 
-    def set(self, moment: Moment, hold: bool = False) -> Delta:
+    def set(self, ctx: RenderContext, hold: bool = False) -> Delta:
         """All rows anew."""
-        self.moment = moment
+        self.ctx = ctx
         key = self.spec.key
-        self._known = {}
-        self.rows = {key(row): row for row in self.spec.rows(moment.snapshot, self.place)}
-        for gone in [mark for mark in self.marks if mark not in self.rows]:
-            self._unmark(gone)
+        self._rank_cache = {}
+        self.rows = {key(row): row for row in self.spec.rows(ctx.snapshot, self.location)}
+        for removed in [mark for mark in self.marks if mark not in self.rows]:
+            self._unmark(removed)
         return Delta(everything=True, moved=self._arrange(hold))
 
-    def update(self, moment: Moment, changes: Changes, hold: bool = False) -> Delta:
+    def update(self, ctx: RenderContext, changes: Changes, hold: bool = False) -> Delta:
         """Only the rows that ``changes`` touch."""
-        if self.moment is None:
-            return self.set(moment)
-        keys = self.touched(moment.snapshot, changes)
+        if self.ctx is None:
+            return self.set(ctx)
+        keys = self.touched(ctx.snapshot, changes)
         if keys is None:
-            return self.set(moment, hold)
-        self.moment = moment
-        again = self.spec.row
-        if again is None:
-            return self.set(moment, hold) if keys else Delta()
+            return self.set(ctx, hold)
+        self.ctx = ctx
+        build_row = self.spec.row
+        if build_row is None:
+            return self.set(ctx, hold) if keys else Delta()
         delta = Delta(everything=changes.links)  # rows of a node that does not answer look different
         rows = self.rows
         for key in keys:
-            new, old = again(moment.snapshot, self.place, key), rows.get(key)
+            new, old = build_row(ctx.snapshot, self.location, key), rows.get(key)
             # With an ``affected`` of its own, a list shows more of a row than its object.
             if new is old and (new is None or self.spec.affected is None):
                 continue
             delta.rows.add(key)
-            self._known.pop(key, None)
+            self._rank_cache.pop(key, None)
             if new is None:
                 del rows[key]
                 self._unmark(key)
@@ -111,16 +111,16 @@ class TableModel(Generic[R]):
             delta.moved = self._rearrange(delta.rows, hold)
         return delta
 
-    def _unmark(self, gone: Key) -> None:
-        if gone in self.marks:
-            del self.marks[gone]
-            self.unmarked = not self.marks
+    def _unmark(self, key: Key) -> None:
+        if key in self.marks:
+            del self.marks[key]
+            self.marks_lost = not self.marks
 
     def touched(self, snapshot: Snapshot, changes: Changes) -> Iterable[Key] | None:
         """Keys of rows that changes touch, ``None`` for all (see ``TableSpec.affected``)."""
         spec = self.spec
         if spec.affected is not None:
-            return spec.affected(snapshot, self.place, changes)
+            return spec.affected(snapshot, self.location, changes)
         if changes.links or not changes.kinds.isdisjoint(spec.depends):
             return None
         if spec.kind is None:
@@ -128,67 +128,67 @@ class TableModel(Generic[R]):
         keys = [key for key in changes.keys if key.kind == spec.kind]
         return None if not keys and spec.kind in changes.kinds and not self.rows else keys
 
-    def _shows(self, row: R, moment: Moment) -> bool:
-        if self.faults and not self.spec.fault(row, moment):
+    def _shows(self, row: R, ctx: RenderContext) -> bool:
+        if self.faults and not self.spec.fault(row, ctx):
             return False
-        return self.predicate is None or self.predicate(row, moment)
+        return self.predicate is None or self.predicate(row, ctx)
 
     def _arrange(self, hold: bool = False) -> bool:
         """Sorts all rows; answers whether the order changed."""
-        moment = self.moment
-        if moment is None:
+        ctx = self.ctx
+        if ctx is None:
             return False
         rank = self._rank
         if self.predicate is None and not self.faults:
-            ranks = [rank(key, row, moment) for key, row in self.rows.items()]
+            ranks = [rank(key, row, ctx) for key, row in self.rows.items()]
         else:
-            ranks = [rank(key, row, moment) for key, row in self.rows.items() if self._shows(row, moment)]
+            ranks = [rank(key, row, ctx) for key, row in self.rows.items() if self._shows(row, ctx)]
         self.settled = True
         if hold:
-            kept = self._rank_of
+            previous = self._rank_of
             for index, new in enumerate(ranks):
-                old = kept.get(new[-1])
+                old = previous.get(new[-1])
                 if old is not None and old != new:
                     ranks[index] = old
                     self.settled = False
         ranks.sort()
-        return self._place(ranks)
+        return self._set_order(ranks)
 
-    def _choose(self) -> bool:
+    def _refilter(self) -> bool:
         """Chooses anew which rows are shown; answers whether the order changed."""
-        moment, rows = self.moment, self.rows
-        if moment is None:
+        ctx, rows = self.ctx, self.rows
+        if ctx is None:
             return False
-        if not self._known and self.settled and len(self._ranks) == len(rows):
-            self._known = {entry[-1]: entry for entry in self._ranks}
+        if not self._rank_cache and self.settled and len(self._ranks) == len(rows):
+            self._rank_cache = {entry[-1]: entry for entry in self._ranks}
         rank = self._rank
-        new = [rank(key, row, moment) for key, row in rows.items() if key not in self._known]
+        new = [rank(key, row, ctx) for key, row in rows.items() if key not in self._rank_cache]
         if new:
-            self._known = {entry[-1]: entry for entry in sorted([*self._known.values(), *new])}
+            self._rank_cache = {entry[-1]: entry for entry in sorted([*self._rank_cache.values(), *new])}
         self.settled = True
         if self.predicate is None and not self.faults:
-            return self._place(list(self._known.values()), chosen=True)
-        shown = [entry for key, entry in self._known.items() if self._shows(rows[key], moment)]
-        return self._place(shown, chosen=True)
+            return self._set_order(list(self._rank_cache.values()), by_user=True)
+        shown = [entry for key, entry in self._rank_cache.items() if self._shows(rows[key], ctx)]
+        return self._set_order(shown, by_user=True)
 
-    def _place(self, ranks: list[Rank], *, chosen: bool = False) -> bool:
+    def _set_order(self, ranks: list[Rank], *, by_user: bool = False) -> bool:
         before = self.order
         self._ranks = ranks
         self.order = [entry[-1] for entry in ranks]
         self._rank_of = dict(zip(self.order, ranks, strict=True))
-        self._keep_cursor(before, chosen)
+        self._keep_cursor(before, by_user)
         return before != self.order
 
     def _rearrange(self, keys: Iterable[Key], hold: bool) -> bool:
         """Puts single rows where they belong."""
-        moment = self.moment
-        assert moment is not None
+        ctx = self.ctx
+        assert ctx is not None
         moved = False
         before: list[Key] | None = None
         for key in keys:
             row = self.rows.get(key)
             old = self._rank_of.get(key)
-            new = None if row is None or not self._shows(row, moment) else self._rank(key, row, moment)
+            new = None if row is None or not self._shows(row, ctx) else self._rank(key, row, ctx)
             if old == new:
                 continue
             if hold and old is not None and new is not None:
@@ -213,9 +213,9 @@ class TableModel(Generic[R]):
         """Filters and sorts anew where rows were held or their figures changed; answers whether anything moved."""
         if self.settled:
             return False
-        if self.spec.row is None and self.moment is not None:
-            return self.set(self.moment).moved  # which rows there are may depend on them, too
-        self._known = {}
+        if self.spec.row is None and self.ctx is not None:
+            return self.set(self.ctx).moved  # which rows there are may depend on them, too
+        self._rank_cache = {}
         return self._arrange()
 
     def shows(self, key: Key) -> bool:
@@ -248,15 +248,15 @@ class TableModel(Generic[R]):
         self.predicate = predicate
         if predicate is not None and self.lost is not None and self.lost[0] not in self.rows:
             self.lost = None  # somebody looks for another one
-        if not narrower or self.moment is None:
-            return self._choose()
-        rows, moment = self.rows, self.moment
-        return self._place([entry for entry in self._ranks if self._shows(rows[entry[-1]], moment)], chosen=True)
+        if not narrower or self.ctx is None:
+            return self._refilter()
+        rows, ctx = self.rows, self.ctx
+        return self._set_order([entry for entry in self._ranks if self._shows(rows[entry[-1]], ctx)], by_user=True)
 
     def faults_only(self, on: bool) -> bool:
         """Shows only what is wrong; answers whether anything moved."""
         self.faults = on
-        return self._choose()
+        return self._refilter()
 
     def sort_by(self, column: str, reverse: bool = False) -> bool:
         """Sorts by a column, ``""`` is the own order; answers whether anything moved. Columns that do not sort raise
@@ -265,36 +265,36 @@ class TableModel(Generic[R]):
             raise LookupError(f"{self.spec.id} does not sort by {column}")
         self.sort, self.reverse = column, reverse
         self._rank = ranker(self.spec, column, reverse)
-        self._known = {}
+        self._rank_cache = {}
         return self._arrange()
 
     # Cursor
 
-    def _keep_cursor(self, before: list[Key], chosen: bool) -> None:
+    def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
         """The cursor stays on its object. Where that went by itself, nothing has it; where somebody chose other rows
         (``chosen``), the next one that is left."""
-        if self.wanted is not None and self.wanted in self._rank_of:
-            self._to(self.wanted)
+        if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
+            self._select(self.pending_cursor)
         if self.lost is not None and self.lost[0] in self._rank_of:
-            self._to(self.lost[0])
+            self._select(self.lost[0])
         if self.cursor is not None and self.cursor in self._rank_of:
-            self._left = None
+            self._last_cursor = None
             return
-        if self.cursor is not None and not chosen:
+        if self.cursor is not None and not by_user:
             self.lost = (self.cursor, before.index(self.cursor) if self.cursor in before else 0)
             self.cursor = None
         if self.lost is not None and before:
             # Its place is behind the row that stood above it, wherever that is now.
             above = next((key for key in reversed(before[: self.lost[1]]) if key in self._rank_of), None)
             self.lost = (self.lost[0], self.index(above) + 1)
-        if self.lost is not None or (self.cursor is None and self.wanted is not None):
+        if self.lost is not None or (self.cursor is None and self.pending_cursor is not None):
             return
         if not self.order:
             if self.cursor is not None:
-                self._left = self.cursor
+                self._last_cursor = self.cursor
             self.cursor = None
             return
-        left, self._left = self._left, None
+        left, self._last_cursor = self._last_cursor, None
         if left is not None and left in self._rank_of:
             self.cursor = left
             return
@@ -306,13 +306,13 @@ class TableModel(Generic[R]):
                     return
         self.cursor = self.order[0]
 
-    def _to(self, key: Key) -> None:
-        self.cursor, self.wanted, self.lost, self._left = key, None, None, None
+    def _select(self, key: Key) -> None:
+        self.cursor, self.pending_cursor, self.lost, self._last_cursor = key, None, None, None
 
     @property
-    def place_of_cursor(self) -> Key | None:
+    def cursor_to_restore(self) -> Key | None:
         """The row that has the cursor, had it until it went, or will have it: what coming back goes to."""
-        return self.cursor or (self.lost[0] if self.lost is not None else self.wanted)
+        return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
     def move(self, by: int) -> bool:
         """Moves the cursor by rows, as far as there are rows; answers whether it moved. From where a row went, one
@@ -325,19 +325,19 @@ class TableModel(Generic[R]):
     def move_to(self, key: Key) -> bool:
         """Puts the cursor on a row; one that is not shown is taken when it comes, and no other meanwhile. Answers
         whether it moved."""
-        self.unmarked = False
+        self.marks_lost = False
         if key not in self._rank_of:
-            self.cursor, self.wanted, self.lost = None, key, None
+            self.cursor, self.pending_cursor, self.lost = None, key, None
             return False
         moved = self.cursor != key
-        self._to(key)
+        self._select(key)
         return moved
 
     # Marks
 
     def mark(self) -> None:
         """Marks or unmarks the row under the cursor."""
-        self.unmarked = False
+        self.marks_lost = False
         if self.cursor is None:
             return
         if self.cursor in self.marks:
@@ -364,5 +364,5 @@ class TableModel(Generic[R]):
         """Marked rows that are shown, in their order; without marks the row under the cursor. Where rows were marked,
         and none of them can be seen, it is none."""
         if not self.marks:
-            return () if self.cursor is None or self.unmarked else (self.cursor,)
+            return () if self.cursor is None or self.marks_lost else (self.cursor,)
         return tuple(sorted((key for key in self.marks if key in self._rank_of), key=self.index))

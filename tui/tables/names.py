@@ -7,92 +7,92 @@ from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
 from tui.tables.cells import text_column
-from tui.tables.spec import Column, Detail, Moment, SortKey, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, SortKey, TableSpec
 from tui.text.span import Line
 
 if TYPE_CHECKING:
     # Loaded when somebody looks at names, not at every start.
-    from backends.names.ask import Names
-    from backends.names.compare import Compared
+    from backends.names.compare import NameComparison
+    from backends.names.lookup import DnsReport
 
 
-def _name(row: Compared, _: Moment) -> Line:
-    from tui.details.names import sign
+def _name(row: NameComparison, _: RenderContext) -> Line:
+    from tui.details.names import state_symbol
 
-    aliases = " ".join(one for one in row.known.aliases if one != row.answers[0].name) if row.answers else ""
-    shown = row.answers[0].name if row.answers else row.known.name
-    return (sign(row.state), (f" {shown}", ""), (f"  {aliases}" if aliases else "", "muted"))
-
-
-def _rank(row: Compared, _: Moment) -> SortKey:
-    return row.state, row.known.host is None, row.known.name
+    aliases = " ".join(one for one in row.entry.aliases if one != row.answers[0].name) if row.answers else ""
+    shown = row.answers[0].name if row.answers else row.entry.name
+    return (state_symbol(row.state), (f" {shown}", ""), (f"  {aliases}" if aliases else "", "muted"))
 
 
-def _answered(row: Compared, _: Moment) -> Line:
-    from tui.details.names import SIGNS, answered
-
-    return ((answered(row), SIGNS[row.state][1] if row.fault is not None else ""),)
+def _rank(row: NameComparison, _: RenderContext) -> SortKey:
+    return row.state, row.entry.host is None, row.entry.name
 
 
-def _meant(row: Compared, moment: Moment) -> str:
-    from tui.details.names import meant
+def _resolved(row: NameComparison, _: RenderContext) -> Line:
+    from tui.details.names import SIGNS, resolved_text
 
-    return meant(row, moment)
+    return ((resolved_text(row), SIGNS[row.state][1] if row.fault is not None else ""),)
 
 
-def _group(row: Compared, _: Moment) -> tuple[int, str]:
+def _expected(row: NameComparison, ctx: RenderContext) -> str:
+    from tui.details.names import expected_text
+
+    return expected_text(row, ctx)
+
+
+def _group(row: NameComparison, _: RenderContext) -> tuple[int, str]:
     if row.fault is not None:
         return 0, "Faults"
-    if row.known.host is not None:
+    if row.entry.host is not None:
         return 1, "Used by it"
-    network = row.place.network if row.place is not None else None
+    network = row.addresses.network if row.addresses is not None else None
     return 2, "  ".join((network.name, *network.subnets[:1])) if network is not None else ""
 
 
-def names_table(names: Callable[[], Names | None]) -> TableSpec[Compared]:
+def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparison]:
     """The list of one session; ``names`` gives what is known, ``None`` while it is being asked."""
 
-    def rows() -> Sequence[Compared]:
-        found = names()
-        return found.rows if found is not None else ()
+    def rows() -> Sequence[NameComparison]:
+        result = names()
+        return result.rows if result is not None else ()
 
-    def detail(row: Compared, moment: Moment, cells: int) -> Detail:
+    def detail(row: NameComparison, ctx: RenderContext, cells: int) -> Detail:
         from tui.details.names import detail
 
-        found = names()
-        return detail(row, found, moment, cells) if found is not None else Detail("", ())
+        result = names()
+        return detail(row, result, ctx, cells) if result is not None else Detail("", ())
 
-    def empty(_: Moment) -> tuple[str, str] | None:
-        found = names()
-        return (found.problem, "") if found is not None and found.problem else None
+    def empty(_: RenderContext) -> tuple[str, str] | None:
+        result = names()
+        return (result.problem, "") if result is not None and result.problem else None
 
     return TableSpec(
         id="names",
         title="Names",
         kind=None,
         rows=lambda _, __: rows(),
-        key=lambda r: Key(Kind.ENGINE, f"name/{r.known.name}"),
+        key=lambda r: Key(Kind.ENGINE, f"name/{r.entry.name}"),
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
             Column("name", "NAME", 0, _name, _rank, keep=True, sort_key="N"),
-            Column("answered", "RESOLVER ANSWERS", 19, _answered, keep=True, narrow=16),
-            text_column("meant", "THE SWARM MEANS", 27, _meant, "muted", keep=True, narrow=20),
+            Column("answered", "RESOLVER ANSWERS", 19, _resolved, keep=True, narrow=16),
+            text_column("meant", "THE SWARM MEANS", 27, _expected, "muted", keep=True, narrow=20),
             text_column(
-                "used", "USED BY", 14, lambda r, m: r.known.host.variable if r.known.host else "", "muted", narrow=10
+                "used", "USED BY", 14, lambda r, m: r.entry.host.variable if r.entry.host else "", "muted", narrow=10
             ),
         ),
         order=("name",),
         group=_group,
-        haystack=lambda r, m: "\n".join((*r.known.questions, *(a for one in r.answers for a in one.addresses))),
+        haystack=lambda r, m: "\n".join((*r.entry.query_names, *(a for one in r.answers for a in one.addresses))),
         fault=lambda r, m: r.fault is not None,
         detail=detail,
         empty=("It is on no network with names.", "Only overlays and bridges of your own have them."),
-        empty_here=empty,
+        empty_override=empty,
         needs=frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER}),
         live=False,
     )
 
 
 #: The list without a session: its columns, for keys and help.
-NAMES: TableSpec[Compared] = names_table(lambda: None)
+NAMES: TableSpec[NameComparison] = names_table(lambda: None)

@@ -7,36 +7,36 @@ from collections.abc import Iterable
 from backends.model import Changes, Key, Kind, Network, Snapshot
 from backends.state.health import Health, network_health
 from backends.state.relations import relations
-from tui.details.network.endpoint import holds_place
+from tui.details.network.endpoint import has_addresses
 from tui.details.network.network import addresses, flags, network_detail, used_line
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.tables.cells import age_column, count_column, labels_text, muted, text_column
-from tui.tables.spec import Column, Moment, Record, TableSpec
-from tui.tables.unasked import unasked_rows
+from tui.tables.spec import Column, Record, RenderContext, TableSpec
+from tui.tables.unconnected import unconnected_rows
 from tui.text.ago import stamp
 from tui.text.span import Line
 
 
-def _networks(snapshot: Snapshot, place: Place) -> Iterable[Network]:
-    scope = place.scope[-1] if place.scope else None
+def _networks(snapshot: Snapshot, location: Location) -> Iterable[Network]:
+    scope = location.scope[-1] if location.scope else None
     if scope is None:
-        return [n for n in snapshot.networks.values() if not place.argument or n.driver == place.argument]
-    known = relations(snapshot)
+        return [n for n in snapshot.networks.values() if not location.argument or n.driver == location.argument]
+    related = relations(snapshot)
     if scope.kind is Kind.SERVICE:
         service = snapshot.services.get(scope.id)
-        return known.networks_of(service) if service else ()
+        return related.networks_of(service) if service else ()
     if scope.kind is Kind.STACK:
         stack = snapshot.stacks.get(scope.id)
         own = {i: snapshot.networks[i] for i in stack.networks if i in snapshot.networks} if stack else {}
-        for member in known.services_of_stack(scope.id):
-            own |= {n.id: n for n in known.networks_of(member)}
+        for member in related.services_of_stack(scope.id):
+            own |= {n.id: n for n in related.networks_of(member)}
         return own.values()
     if scope.kind is Kind.CONTAINER:
         container = snapshot.containers.get(scope.id)
         if container is None:
             return ()
-        return [n for n in snapshot.networks.values() if known.attachment(container, n) is not None]
+        return [n for n in snapshot.networks.values() if related.attachment(container, n) is not None]
     if scope.kind is Kind.TASK:
         task = snapshot.tasks.get(scope.id)
         ids = [a.network_id for a in task.networks] if task else []
@@ -44,27 +44,27 @@ def _networks(snapshot: Snapshot, place: Place) -> Iterable[Network]:
     return ()
 
 
-def _row(snapshot: Snapshot, place: Place, key: Key) -> Network | None:
+def _row(snapshot: Snapshot, location: Location, key: Key) -> Network | None:
     network = snapshot.networks.get(key.id)
     if network is None:
         return None
-    narrowed = place.scope or place.argument
-    if narrowed and not any(n.id == network.id for n in _networks(snapshot, place)):
+    narrowed = location.scope or location.argument
+    if narrowed and not any(n.id == network.id for n in _networks(snapshot, location)):
         return None
     return network
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Changed networks, and those that changed services, tasks and containers are on."""
-    known = relations(snapshot)
+    related = relations(snapshot)
     keys: set[Key] = set()
     for key in changes.keys:
-        if key in place.scope:
+        if key in location.scope:
             return None
         if key.kind is Kind.NETWORK:
             keys.add(key)
         elif key.kind is Kind.SERVICE and key.id in snapshot.services:
-            keys |= {n.key for n in known.networks_of(snapshot.services[key.id])}
+            keys |= {n.key for n in related.networks_of(snapshot.services[key.id])}
         elif key.kind is Kind.TASK and key.id in snapshot.tasks:
             keys |= {Key(Kind.NETWORK, a.network_id) for a in snapshot.tasks[key.id].networks}
         elif key.kind is Kind.CONTAINER and key.id in snapshot.containers:
@@ -75,63 +75,63 @@ def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | 
     return keys
 
 
-def _health(network: Network, moment: Moment) -> Health:
-    return network_health(network, addresses(network, moment.snapshot))
+def _health(network: Network, ctx: RenderContext) -> Health:
+    return network_health(network, addresses(network, ctx.snapshot))
 
 
-def _used(network: Network, moment: Moment) -> Line:
-    return used_line(addresses(network, moment.snapshot), _health(network, moment).word)
+def _used(network: Network, ctx: RenderContext) -> Line:
+    return used_line(addresses(network, ctx.snapshot), _health(network, ctx).word)
 
 
-def _share(network: Network, moment: Moment) -> float:
-    use = addresses(network, moment.snapshot)
+def _used_fraction(network: Network, ctx: RenderContext) -> float:
+    use = addresses(network, ctx.snapshot)
     return use.used / use.size if use.size else -1.0
 
 
-def _number(network: Network, moment: Moment) -> float:
-    use = addresses(network, moment.snapshot)
+def _used_count(network: Network, ctx: RenderContext) -> float:
+    use = addresses(network, ctx.snapshot)
     return use.used if use.used or use.size else -1.0
 
 
 def endpoint_count(network: Network, snapshot: Snapshot) -> int:
     """Endpoints of tasks and containers, without making rows of them."""
-    known = relations(snapshot)
-    tasks = [t for t in known.tasks_in(network.id) if not t.is_over]
-    held = {t.id for t in tasks}
-    return len(tasks) + sum(1 for c in known.containers_in(network) if c.task_id not in held and holds_place(c))
+    related = relations(snapshot)
+    tasks = [t for t in related.tasks_in(network.id) if not t.is_over]
+    task_ids = {t.id for t in tasks}
+    return len(tasks) + sum(1 for c in related.containers_in(network) if c.task_id not in task_ids and has_addresses(c))
 
 
-def _services(network: Network, moment: Moment) -> Line:
-    count = len(relations(moment.snapshot).services_on(network))
+def _services(network: Network, ctx: RenderContext) -> Line:
+    count = len(relations(ctx.snapshot).services_on(network))
     if not count and not network.is_swarm:
         return ()
     return ((f"{count:,}", "" if count else "muted"),)
 
 
-def _flags(network: Network, moment: Moment) -> Line:
-    said: Line = ((flags(network), "muted"),)
-    h = _health(network, moment)
+def _flags(network: Network, ctx: RenderContext) -> Line:
+    flags_cell: Line = ((flags(network), "muted"),)
+    h = _health(network, ctx)
     if h.word not in ("filling", "failing"):
-        return said
-    tone, word = ("warn", "filling") if h.word == "filling" else ("err", "full" if network.subnets else "no subnet")
-    return ((f"{sym('look')} {word} ", tone), *said)
+        return flags_cell
+    tone, label = ("warn", "filling") if h.word == "filling" else ("err", "full" if network.subnets else "no subnet")
+    return ((f"{sym('look')} {label} ", tone), *flags_cell)
 
 
 def _subnet(network: Network) -> str:
     return ", ".join(network.subnets)
 
 
-def _group(network: Network, moment: Moment) -> str:
-    if network.is_swarm or not moment.snapshot.in_swarm:
+def _group(network: Network, ctx: RenderContext) -> str:
+    if network.is_swarm or not ctx.snapshot.in_swarm:
         return ""
-    return f"Local networks of {moment.snapshot.node_name(network.node_id) or 'this node'}"
+    return f"Local networks of {ctx.snapshot.node_name(network.node_id) or 'this node'}"
 
 
-def _note(moment: Moment, place: Place) -> str:
-    if place.scope or not moment.snapshot.in_swarm:
+def _note(ctx: RenderContext, location: Location) -> str:
+    if location.scope or not ctx.snapshot.in_swarm:
         return ""
-    swarm = sum(1 for n in moment.snapshot.networks.values() if n.is_swarm)
-    return f"{swarm} of the swarm, {len(moment.snapshot.networks) - swarm} local"
+    swarm = sum(1 for n in ctx.snapshot.networks.values() if n.is_swarm)
+    return f"{swarm} of the swarm, {len(ctx.snapshot.networks) - swarm} local"
 
 
 def _gateways(network: Network) -> list[str]:
@@ -142,15 +142,15 @@ def _vni(network: Network) -> str:
     return next((v for k, v in network.options.items() if k.endswith("vxlanid_list")), "")
 
 
-def _record(n: Network, moment: Moment) -> Record:
+def _record(n: Network, ctx: RenderContext) -> Record:
     """JSON of a network; ``node`` is empty for those of the whole swarm."""
-    local = n.node_id or not moment.snapshot.in_swarm
+    local = n.node_id or not ctx.snapshot.in_swarm
     return {
         "id": n.id,
         "name": n.name,
         "driver": n.driver,
         "scope": n.scope,
-        "node": moment.snapshot.node_name(n.node_id) if local else "",
+        "node": ctx.snapshot.node_name(n.node_id) if local else "",
         "node_id": n.node_id,
         "subnets": [{"subnet": c.subnet, "gateway": c.gateway} for c in n.ipam.configs],
         "internal": n.internal,
@@ -159,7 +159,7 @@ def _record(n: Network, moment: Moment) -> Record:
         "encrypted": n.driver == "overlay" and n.encrypted,
         "ipv6": n.ipv6,
         "config_only": n.config_only,
-        "services": [s.name for s in relations(moment.snapshot).services_on(n)],
+        "services": [s.name for s in relations(ctx.snapshot).services_on(n)],
         "stack": n.stack,
         "created": stamp(n.created),
         "labels": dict(n.labels),
@@ -172,7 +172,7 @@ _COLUMNS: tuple[Column[Network], ...] = (
     Column(
         "subnet", "SUBNET", 16, lambda r, m: muted(_subnet(r) or "none"), lambda r, m: _subnet(r), drop=4, sort_key="B"
     ),
-    count_column("used", "USED", 11, _share, _used, keep=True, sort_key="U"),
+    count_column("used", "USED", 11, _used_fraction, _used, keep=True, sort_key="U"),
     count_column("endpoints", "ENDPTS", 6, lambda r, m: endpoint_count(r, m.snapshot), drop=2, sort_key="P"),
     count_column(
         "services", "SVCS", 4, lambda r, m: len(relations(m.snapshot).services_on(r)), _services, drop=1, sort_key="S"
@@ -198,7 +198,7 @@ NETWORKS: TableSpec[Network] = TableSpec(
     columns=_COLUMNS,
     order=("name",),
     group=_group,
-    measures={"used": _number, "used%": lambda r, m: 100 * _share(r, m)},
+    measures={"used": _used_count, "used%": lambda r, m: 100 * _used_fraction(r, m)},
     filters={
         "name": lambda r, m: r.name,
         "driver": lambda r, m: r.driver,
@@ -218,7 +218,7 @@ NETWORKS: TableSpec[Network] = TableSpec(
     printed="id name driver scope node subnets services flags labels+",
     detail=network_detail,
     note=_note,
-    footer=lambda m, p, cells: unasked_rows(m, p, Kind.NETWORK, cells) if m.snapshot.links and not p.scope else (),
+    footer=lambda m, p, cells: unconnected_rows(m, p, Kind.NETWORK, cells) if m.snapshot.links and not p.scope else (),
     empty=("No networks yet.", "Every engine has bridge, host and none: they appear with its first answer."),
     needs=frozenset({Kind.NETWORK}),
 )

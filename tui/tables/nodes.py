@@ -8,18 +8,18 @@ from collections.abc import Mapping
 from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
 from backends.state.grouping import Memo
 from backends.state.health import node_health
-from tui.details.load import marked
-from tui.details.machines.reach import reached_line, reached_words
+from tui.details.load import metric_line
+from tui.details.machines.reach import reached_line, reached_text
 from tui.details.node import availability_line, node_detail, node_state_line, role_line, running_on, tasks_known
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.cells import count_column, labels_text, muted, state_column, text_column
 from tui.tables.load import LOAD, load_columns, load_measures
-from tui.tables.spec import Column, Moment, Record, TableSpec
+from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import size
 from tui.text.span import Line, plain
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Changed nodes, and those of changed tasks; a task that moved or went touches all."""
     if changes.links:
         return None
@@ -38,29 +38,29 @@ def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | 
 _VERSIONS: Memo[Mapping[str, int]] = Memo()
 
 
-def usual_version(nodes: Mapping[str, Node]) -> str:
+def most_common_version(nodes: Mapping[str, Node]) -> str:
     """The engine version that most nodes have; empty where nothing is known."""
     counts = _VERSIONS.get((nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version))
     return max(counts, key=lambda v: (counts[v], v), default="")
 
 
-def _engine(node: Node, moment: Moment) -> Line:
-    odd = node.engine_version != usual_version(moment.snapshot.nodes)
-    return ((node.engine_version, "warn" if odd else ""),)
+def _engine(node: Node, ctx: RenderContext) -> Line:
+    differs = node.engine_version != most_common_version(ctx.snapshot.nodes)
+    return ((node.engine_version, "warn" if differs else ""),)
 
 
-def _tasks(node: Node, moment: Moment) -> Line:
-    if not tasks_known(moment.snapshot):
+def _tasks(node: Node, ctx: RenderContext) -> Line:
+    if not tasks_known(ctx.snapshot):
         return ()
-    count = len(running_on(node.id, moment.snapshot))
+    count = len(running_on(node.id, ctx.snapshot))
     return ((str(count), "" if count else "muted"),)
 
 
-def _order(node: Node, moment: Moment) -> tuple[int, str]:
+def _order(node: Node, ctx: RenderContext) -> tuple[int, str]:
     return (0 if node.is_leader else 1 if node.role == "manager" else 2, node.name)
 
 
-def _fault(node: Node, moment: Moment) -> bool:
+def _fault(node: Node, ctx: RenderContext) -> bool:
     return node_health(node).severity in ("err", "warn")
 
 
@@ -72,17 +72,17 @@ def _memory(node: Node) -> str:
     return size(node.memory) if node.memory else ""
 
 
-def _disk_free(node: Node, moment: Moment) -> Line:
+def _disk_free(node: Node, ctx: RenderContext) -> Line:
     """``▲ 5.8 GiB``: the sign where less than a tenth is free."""
-    load = moment.snapshot.load.get(node.id)
+    load = ctx.snapshot.load.get(node.id)
     if load is None or not load.disk:
         return ()
-    return marked(size(load.disk_free), load.disk_short)
+    return metric_line(size(load.disk_free), load.disk_pressure)
 
 
-def _disk_left(node: Node, moment: Moment) -> float:
+def _disk_left(node: Node, ctx: RenderContext) -> float:
     """Share of the disk that is free; above all others where it is not known."""
-    load = moment.snapshot.load.get(node.id)
+    load = ctx.snapshot.load.get(node.id)
     return load.disk_free / load.disk if load is not None and load.disk else 2.0
 
 
@@ -90,13 +90,13 @@ def _platform(node: Node) -> str:
     return f"{node.os}/{node.architecture}".strip("/")
 
 
-def _record(n: Node, moment: Moment) -> Record:
+def _record(n: Node, ctx: RenderContext) -> Record:
     """JSON of a node. ``reached`` is ``self``, ``live``, or why its engine was not asked: ``stale``, ``denied``,
     ``unreachable``, ``connecting``, ``no``; ``reached_how`` says it in the words of the screen."""
-    link = moment.snapshot.links.get(n.id)
-    own = n.id == moment.snapshot.node_id
+    link = ctx.snapshot.links.get(n.id)
+    own = n.id == ctx.snapshot.node_id
     if own:
-        link = moment.snapshot.link
+        link = ctx.snapshot.link
     return {
         "id": n.id,
         "name": n.name,
@@ -115,7 +115,7 @@ def _record(n: Node, moment: Moment) -> Record:
         "labels": dict(n.labels),
         "reached": "self" if own else "no" if link is None else link.state.value,
         "reached_by": link.endpoint if link and (own or link.state is LinkState.LIVE) else "",
-        "reached_how": reached_words(n, moment),
+        "reached_how": reached_text(n, ctx),
         "problem": "" if own or link is None else link.problem,
         "hint": "" if own or link is None else link.hint,
     }

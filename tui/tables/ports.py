@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
-from tui.details.network.port import owner_of, port_detail, where
+from tui.details.network.port import owner_of, port_detail, port_nodes_text
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.tables.cells import text_column
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import Line, line
 
 
@@ -28,23 +28,23 @@ class PortRow(Value, frozen=True, kw_only=True):
         return owner_of(self.port)
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[PortRow]:
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[PortRow]:
     rows: dict[Key, PortRow] = {}
     for port in relations(snapshot).ports:
-        if place.scope and owner_of(port) != place.scope[-1]:
+        if location.scope and owner_of(port) != location.scope[-1]:
             continue
-        who = port.service_id or port.container_id
-        key = Key(Kind.ENGINE, f"port/{port.port}/{port.protocol}/{port.mode}/{who}/{port.target}")
+        owner_id = port.service_id or port.container_id
+        key = Key(Kind.ENGINE, f"port/{port.port}/{port.protocol}/{port.mode}/{owner_id}/{port.target}")
         rows[key] = PortRow(key=key, port=port)
     return rows.values()
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> Iterable[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
     kinds = {key.kind for key in changes.keys}
     return None if kinds & {Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE} else ()
 
 
-def _conflict(row: PortRow, moment: Moment) -> Line:
+def _conflict(row: PortRow, ctx: RenderContext) -> Line:
     return ((f"{sym('look')} {row.port.conflict}", "warn"),) if row.port.conflict else ()
 
 
@@ -77,7 +77,7 @@ PORTS: TableSpec[PortRow] = TableSpec(
             sort_key="N",
         ),
         text_column("mode", "MODE", 9, lambda r, m: r.port.mode, "muted", drop=1, sort_key="O"),
-        text_column("where", "WHERE", 16, lambda r, m: where(r.port, m), keep=True, sort_key="W"),
+        text_column("where", "WHERE", 16, lambda r, m: port_nodes_text(r.port, m), keep=True, sort_key="W"),
         Column(
             "conflict", "CONFLICT", 0, _conflict, lambda r, m: r.port.conflict, keep=True, sort_key="C", descending=True
         ),
@@ -91,7 +91,7 @@ PORTS: TableSpec[PortRow] = TableSpec(
         "protocol": lambda r, m: r.port.protocol,
     },
     haystack=lambda r, m: (
-        f"{r.port.port}/{r.port.protocol}\n{r.port.name}:{r.port.target}\n{r.port.mode}\n{where(r.port, m)}"
+        f"{r.port.port}/{r.port.protocol}\n{r.port.name}:{r.port.target}\n{r.port.mode}\n{port_nodes_text(r.port, m)}"
     ),
     fault=lambda r, m: bool(r.port.conflict),
     detail=lambda r, m, cells: port_detail(r.port, m, cells),

@@ -5,22 +5,22 @@ from __future__ import annotations
 from backends.model import Kind
 from backends.state.projects import Project, projects
 from backends.state.severity import rank, severity
-from tui.details.project import project_detail, project_state_line, project_words
+from tui.details.project import project_detail, project_state_counts, project_state_line
 from tui.tables.cells import age_column, count_column, text_column
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import Line
 
 
-def _running(project: Project, moment: Moment) -> Line:
-    return ((f"{project.running}/{len(project.containers)}", "warn bold" if _fault(project, moment) else ""),)
+def _running(project: Project, ctx: RenderContext) -> Line:
+    return ((f"{project.running}/{len(project.containers)}", "warn bold" if _fault(project, ctx) else ""),)
 
 
-def _fault(project: Project, moment: Moment) -> bool:
-    return any(severity(word) in ("err", "warn") for word in project_words(project, moment))
+def _fault(project: Project, ctx: RenderContext) -> bool:
+    return any(severity(word) in ("err", "warn") for word in project_state_counts(project, ctx))
 
 
-def _worst(project: Project, moment: Moment) -> tuple[int, str]:
-    return min((rank(word), word) for word in project_words(project, moment))
+def _worst(project: Project, ctx: RenderContext) -> tuple[int, str]:
+    return min((rank(word), word) for word in project_state_counts(project, ctx))
 
 
 def _created(project: Project) -> float | None:
@@ -52,7 +52,7 @@ PROJECTS: TableSpec[Project] = TableSpec(
     order=("name",),
     filters={
         "name": lambda r, m: r.name,
-        "state": lambda r, m: " ".join(project_words(r, m)),
+        "state": lambda r, m: " ".join(project_state_counts(r, m)),
         "service": lambda r, m: " ".join(r.services),
         "network": lambda r, m: " ".join(a.network for one in r.containers for a in one.networks),
     },

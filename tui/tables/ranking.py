@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from backends.model import Key
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 
 R = TypeVar("R")
 
@@ -32,11 +32,11 @@ class Descending:
         return hash(self.value)
 
 
-def _down(value: Any) -> Any:
+def _descending(value: Any) -> Any:
     return -value if isinstance(value, (int, float)) else Descending(value)
 
 
-def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, Moment], Rank]:
+def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, RenderContext], Rank]:
     """A function that ranks rows, told with their keys: by group, by the column ``sort`` (``reverse`` against its own
     first direction), by the list's own order, by key. With no ``sort``, ``reverse`` turns the first column of the own
     order round."""
@@ -51,10 +51,10 @@ def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, Mo
 
     if group is None and len(steps) == 1 and not steps[0][1]:
         only = steps[0][0]
-        return lambda key, row, moment: ("", only(row, moment), key)
+        return lambda key, row, ctx: ("", only(row, ctx), key)
 
-    def rank(key: Key, row: R, moment: Moment) -> Rank:
-        values = [_down(sort(row, moment)) if down else sort(row, moment) for sort, down in steps]
-        return ("" if group is None else group(row, moment), *values, key)
+    def rank(key: Key, row: R, ctx: RenderContext) -> Rank:
+        values = [_descending(sort(row, ctx)) if down else sort(row, ctx) for sort, down in steps]
+        return ("" if group is None else group(row, ctx), *values, key)
 
     return rank

@@ -7,7 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from backends.model import Kind
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.spec import TableSpec
 
 if TYPE_CHECKING:
@@ -44,28 +44,31 @@ TABLES: Mapping[str, TableSpec[Any]] = _Tables()
 
 
 def table_of(
-    place: Place, log: EventLog | None = None, columns: Mapping[str, Sequence[str]] | None = None, plain: bool = False
+    location: Location,
+    log: EventLog | None = None,
+    columns: Mapping[str, Sequence[str]] | None = None,
+    plain: bool = False,
 ) -> TableSpec[Any]:
     """The list of a place. ``log`` is the cluster's (``cluster.events``), ``columns`` are the user's own by view,
     ``plain`` is true without a swarm. Raises ``LookupError`` where the view is no list."""
-    if place.view == "stacks" and plain:
+    if location.view == "stacks" and plain:
         from tui.tables.projects import PROJECTS
 
         return PROJECTS
-    if columns and columns.get(place.view) and place.view != "events":
-        from tui.tables.own_columns import with_columns
+    if columns and columns.get(location.view) and location.view != "events":
+        from tui.tables.custom_columns import with_columns
 
-        return with_columns(table_of(Place(place.view)), columns[place.view])
-    if place.view == "tasks" and place.scope and place.scope[-1].kind is Kind.SERVICE:
+        return with_columns(table_of(Location(location.view)), columns[location.view])
+    if location.view == "tasks" and location.scope and location.scope[-1].kind is Kind.SERVICE:
         from tui.tables.tasks import SERVICE_TASKS
 
         return SERVICE_TASKS
-    if place.view == "events" and log is not None:
+    if location.view == "events" and log is not None:
         from tui.tables.events import events_table
 
         return events_table(log)
-    if place.view == "overview":
+    if location.view == "overview":
         from tui.details.findings import FINDINGS
 
         return FINDINGS
-    return TABLES[place.view]
+    return TABLES[location.view]

@@ -9,19 +9,19 @@ from backends.model import Changes, Key, Kind, Snapshot, Task, Value
 from backends.state.wording import short_image
 from tui.details.errors import error_text, fingerprint
 from tui.details.task import note, task_state, task_state_line
+from tui.locations import Location
 from tui.look.symbols import state
-from tui.places import Place
 from tui.tables.cells import age_cell, muted, node_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.fit import line_width, wrap
 from tui.text.span import Line
 
 if TYPE_CHECKING:
     # Loaded with the first rollout, not at every start.
-    from backends.rollouts.rollout import Lane, ReplicaStep, Rollout
+    from backends.rollouts.rollout import Replica, ReplicaStep, Rollout
 
 #: Tries before the present one that have rows of their own.
-TRIES = 3
+MAX_EARLIER_ATTEMPTS = 3
 
 
 class AttemptRow(Value, frozen=True, kw_only=True):
@@ -36,9 +36,9 @@ class AttemptRow(Value, frozen=True, kw_only=True):
     first: bool
     """Whether it is the first row of its replica."""
     error: str = ""
-    told: str = ""
+    same_error_as: str = ""
     """Where the same error is told already."""
-    same: int = 1
+    repeats: int = 1
     """Tries in a row with this error, this one the newest."""
 
     @property
@@ -50,24 +50,24 @@ class AttemptRow(Value, frozen=True, kw_only=True):
 def attempts(run: Rollout) -> list[AttemptRow]:
     """The rows of a rollout, by replica, the oldest try first."""
     rows: list[AttemptRow] = []
-    told: dict[str, str] = {}
-    for lane in run.lanes:
-        rows += _of_lane(lane, run, told)
+    first_shown: dict[str, str] = {}
+    for lane in run.replicas:
+        rows += _lane_rows(lane, run, first_shown)
     return rows
 
 
-def _of_lane(lane: Lane, run: Rollout, told: dict[str, str]) -> list[AttemptRow]:
+def _lane_rows(lane: Replica, run: Rollout, first_shown: dict[str, str]) -> list[AttemptRow]:
     from backends.rollouts.rollout import ReplicaStep
 
-    tries = [*lane.tried, *((lane.current,) if lane.current is not None else ())]
+    tries = [*lane.failed_attempts, *((lane.current,) if lane.current is not None else ())]
     number, rows = 0, list[AttemptRow]()
-    groups = _alike(tries)
+    groups = _group_repeats(tries)
     for index, group in enumerate(groups):
         task, number = group[-1], number + len(group)
-        if index < len(groups) - 1 - TRIES:
+        if index < len(groups) - 1 - MAX_EARLIER_ATTEMPTS:
             continue
         text = _error(task)
-        print_ = fingerprint(text)
+        error_key = fingerprint(text)
         who = f"slot {lane.slot}" if lane.slot else "the node above"
         rows.append(
             AttemptRow(
@@ -75,15 +75,15 @@ def _of_lane(lane: Lane, run: Rollout, told: dict[str, str]) -> list[AttemptRow]
                 slot=lane.slot,
                 node_id=lane.node_id,
                 step=lane.step if task is lane.current else ReplicaStep.FAILED,
-                number=number if run.sides.fresh(task) else 0,
+                number=number if run.sides.is_new(task) else 0,
                 first=not rows,
-                same=len(group),
+                repeats=len(group),
                 error=text,
-                told=told.get(print_, "") if text else "",
+                same_error_as=first_shown.get(error_key, "") if text else "",
             )
         )
         if text:
-            told.setdefault(print_, who)
+            first_shown.setdefault(error_key, who)
     return rows
 
 
@@ -91,70 +91,70 @@ def _error(task: Task) -> str:
     return error_text(task) if task.failed or task.state == "pending" else ""
 
 
-def _alike(tries: Sequence[Task]) -> list[list[Task]]:
+def _group_repeats(tries: Sequence[Task]) -> list[list[Task]]:
     """Tries in a row that failed with one error are one: what is tried for ever would hide the rest."""
     groups: list[list[Task]] = []
     for task in tries:
-        print_ = fingerprint(_error(task))
-        if groups and print_ and task.failed and fingerprint(_error(groups[-1][-1])) == print_:
+        error_key = fingerprint(_error(task))
+        if groups and error_key and task.failed and fingerprint(_error(groups[-1][-1])) == error_key:
             groups[-1].append(task)
         else:
             groups.append([task])
     return groups
 
 
-def _lane_of(row: AttemptRow, run: Rollout) -> Lane:
-    from backends.rollouts.rollout import Lane
+def _lane_of(row: AttemptRow, run: Rollout) -> Replica:
+    from backends.rollouts.rollout import Replica
 
-    found = (lane for lane in run.lanes if lane.slot == row.slot and (lane.slot or lane.node_id == row.node_id))
-    return next(found, Lane(row.slot, row.node_id, row.step, row.task))
+    matching = (lane for lane in run.replicas if lane.slot == row.slot and (lane.slot or lane.node_id == row.node_id))
+    return next(matching, Replica(row.slot, row.node_id, row.step, row.task))
 
 
-def _under(row: AttemptRow, moment: Moment, cells: int) -> Sequence[Line]:
+def _under(row: AttemptRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """The whole error, or what a try waits for."""
-    often = f"{row.same} tries" if row.same > 1 else ""
-    if row.error and row.told:
-        return (((", ".join(filter(None, ("same error as " + row.told, often))), "muted"),),)
+    attempt_count = f"{row.repeats} tries" if row.repeats > 1 else ""
+    if row.error and row.same_error_as:
+        return (((", ".join(filter(None, ("same error as " + row.same_error_as, attempt_count))), "muted"),),)
     if row.error:
         tone = "warn" if row.task.state == "pending" else "err"
         rows: list[Line] = [((part, tone),) for part in wrap(row.error, cells)]
-        if often and line_width(rows[-1]) + len(often) + 3 <= cells:
-            return [*rows[:-1], (*rows[-1], (f"   {often}", "muted"))]
-        return [*rows, ((often, "muted"),)] if often else rows
-    said = note(row.task, moment) if row.number > 1 and row.step in ("again", "starting") else ""
-    return [((part, "muted"),) for part in wrap(said, cells)]
+        if attempt_count and line_width(rows[-1]) + len(attempt_count) + 3 <= cells:
+            return [*rows[:-1], (*rows[-1], (f"   {attempt_count}", "muted"))]
+        return [*rows, ((attempt_count, "muted"),)] if attempt_count else rows
+    task_note = note(row.task, ctx) if row.number > 1 and row.step in ("again", "starting") else ""
+    return [((part, "muted"),) for part in wrap(task_note, cells)]
 
 
-def _slot_sort(row: AttemptRow, moment: Moment) -> tuple[float, str, float]:
-    name = "" if row.slot else moment.snapshot.node_name(row.node_id)
+def _slot_sort(row: AttemptRow, ctx: RenderContext) -> tuple[float, str, float]:
+    name = "" if row.slot else ctx.snapshot.node_name(row.node_id)
     return (float(row.slot), name, row.task.created or 0.0)
 
 
-def _health(row: AttemptRow, moment: Moment) -> Line:
-    container = moment.snapshot.containers.get(row.task.container_id)
-    word = container.health if container is not None and not row.task.is_over else ""
-    return state(word) if word and word != "none" else muted("-")
+def _health(row: AttemptRow, ctx: RenderContext) -> Line:
+    container = ctx.snapshot.containers.get(row.task.container_id)
+    status = container.health if container is not None and not row.task.is_over else ""
+    return state(status) if status and status != "none" else muted("-")
 
 
-def _step(row: AttemptRow, moment: Moment) -> Line:
+def _step(row: AttemptRow, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import step_line
 
     return step_line(row.step)
 
 
-def _step_sort(row: AttemptRow, moment: Moment) -> int:
+def _step_sort(row: AttemptRow, ctx: RenderContext) -> int:
     return list(type(row.step)).index(row.step)
 
 
-def _image(row: AttemptRow, moment: Moment) -> Line:
+def _image(row: AttemptRow, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import tag
 
     # Two repositories may have the same tag: the name tells them apart then.
-    service = moment.snapshot.services.get(row.task.service_id)
+    service = ctx.snapshot.services.get(row.task.service_id)
     own = short_image(row.task.image)
     others = () if service is None else (service.image, service.previous_image)
-    alike = any(other and short_image(other) != own and tag(other) == tag(row.task.image) for other in others)
-    text = own.rpartition("/")[2] if alike else tag(row.task.image)
+    same_tag = any(other and short_image(other) != own and tag(other) == tag(row.task.image) for other in others)
+    text = own.rpartition("/")[2] if same_tag else tag(row.task.image)
     return ((text, "" if row.number else "muted"),)
 
 
@@ -182,36 +182,36 @@ _COLUMNS: tuple[Column[AttemptRow], ...] = (
 def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpec[AttemptRow]:
     """The list of a place's service. ``run_of`` works a rollout out."""
 
-    def service_of(place: Place) -> str:
-        return place.scope[-1].id if place.scope and place.scope[-1].kind is Kind.SERVICE else ""
+    def service_of(location: Location) -> str:
+        return location.scope[-1].id if location.scope and location.scope[-1].kind is Kind.SERVICE else ""
 
-    def rows(snapshot: Snapshot, place: Place) -> Iterable[AttemptRow]:
-        run = run_of(snapshot, service_of(place))
+    def rows(snapshot: Snapshot, location: Location) -> Iterable[AttemptRow]:
+        run = run_of(snapshot, service_of(location))
         return attempts(run) if run is not None else ()
 
-    def row(snapshot: Snapshot, place: Place, key: Key) -> AttemptRow | None:
-        return next((one for one in rows(snapshot, place) if one.key == key), None)
+    def row(snapshot: Snapshot, location: Location, key: Key) -> AttemptRow | None:
+        return next((one for one in rows(snapshot, location) if one.key == key), None)
 
-    def affected(snapshot: Snapshot, place: Place, changes: Changes) -> Iterable[Key] | None:
-        wanted = service_of(place)
+    def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
+        service_id = service_of(location)
         for key in changes.keys:
-            if key.id == wanted or key.kind is Kind.NODE:
+            if key.id == service_id or key.kind is Kind.NODE:
                 return None
             if key.kind in (Kind.TASK, Kind.CONTAINER):
-                here = snapshot.tasks if key.kind is Kind.TASK else snapshot.containers
-                found = here.get(key.id)
+                objects = snapshot.tasks if key.kind is Kind.TASK else snapshot.containers
+                workload = objects.get(key.id)
                 # A removed one may have belonged to the service.
-                if found is None or found.service_id == wanted:
+                if workload is None or workload.service_id == service_id:
                     return None
         return ()
 
-    def detail(row: AttemptRow, moment: Moment, cells: int) -> Detail:
-        run = run_of(moment.snapshot, row.task.service_id)
+    def detail(row: AttemptRow, ctx: RenderContext, cells: int) -> Detail:
+        run = run_of(ctx.snapshot, row.task.service_id)
         if run is None:
             return Detail("", ())
         from tui.details.rollout.attempt import attempt_detail
 
-        return attempt_detail(_lane_of(row, run), row.task, row.number, run, moment, cells)
+        return attempt_detail(_lane_of(row, run), row.task, row.number, run, ctx, cells)
 
     return TableSpec(
         id="rollout",
@@ -240,7 +240,7 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
     )
 
 
-def _plain(snapshot: Snapshot, service_id: str) -> Rollout | None:
+def _rollout_from_snapshot(snapshot: Snapshot, service_id: str) -> Rollout | None:
     from backends.rollouts.rollout import rollout
 
     service = snapshot.services.get(service_id)
@@ -248,4 +248,4 @@ def _plain(snapshot: Snapshot, service_id: str) -> Rollout | None:
 
 
 #: Worked out from the snapshot alone; the page has one that knows the present and the events.
-ROLLOUT: TableSpec[AttemptRow] = rollout_table(_plain)
+ROLLOUT: TableSpec[AttemptRow] = rollout_table(_rollout_from_snapshot)

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind, Service, Snapshot
 from backends.rollouts.recent import is_recent, recent
+from tui.locations import Location
 from tui.look.symbols import gauge
-from tui.places import Place
 from tui.tables.cells import age_cell, stack_name
 from tui.tables.services import affected_services
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.span import Line, line, plain
 
 if TYPE_CHECKING:
@@ -22,23 +22,23 @@ _ORDER = ("updating", "rolling back", "paused", "rollback paused", "failed", "st
 _BAR = 12
 
 
-_KNOWN: dict[str, tuple[Service, Snapshot, int, Rollout]] = {}
+_CACHE: dict[str, tuple[Service, Snapshot, int, Rollout]] = {}
 
 
-def stand(service: Service, moment: Moment) -> Rollout:
+def current_rollout(service: Service, ctx: RenderContext) -> Rollout:
     """The current rollout of a service, cached for all cells of its row."""
     from backends.rollouts.rollout import rollout
 
-    known = _KNOWN.get(service.id)
-    second = int(moment.now)
-    if known is None or known[0] is not service or known[1] is not moment.snapshot or known[2] != second:
-        if len(_KNOWN) > 256:
-            _KNOWN.clear()
-        known = _KNOWN[service.id] = (service, moment.snapshot, second, rollout(service, moment.snapshot, moment.now))
-    return known[3]
+    cached = _CACHE.get(service.id)
+    second = int(ctx.now)
+    if cached is None or cached[0] is not service or cached[1] is not ctx.snapshot or cached[2] != second:
+        if len(_CACHE) > 256:
+            _CACHE.clear()
+        cached = _CACHE[service.id] = (service, ctx.snapshot, second, rollout(service, ctx.snapshot, ctx.now))
+    return cached[3]
 
 
-def _row(snapshot: Snapshot, place: Place, key: Key) -> Service | None:
+def _row(snapshot: Snapshot, location: Location, key: Key) -> Service | None:
     service = snapshot.services.get(key.id)
     return service if service is not None and is_recent(service, snapshot.taken) else None
 
@@ -52,42 +52,42 @@ def _last(service: Service) -> float:
     return max((at for at in times if at is not None), default=0.0)
 
 
-def _state(service: Service, moment: Moment) -> Line:
+def _state(service: Service, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import phase_line
 
-    return phase_line(stand(service, moment))
+    return phase_line(current_rollout(service, ctx))
 
 
-def _change(service: Service, moment: Moment) -> Line:
+def _change(service: Service, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import change_line
 
-    return change_line(stand(service, moment))
+    return change_line(current_rollout(service, ctx))
 
 
-def _progress(service: Service, moment: Moment) -> Line:
+def _progress(service: Service, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import counts_line
 
-    run = stand(service, moment)
+    run = current_rollout(service, ctx)
     tone = "ok" if run.done and run.phase in ("updating", "done") else ""
-    counts = counts_line(run, short=True) if run.known else line(f"{run.done} of {run.wanted} running")
-    return line(gauge(run.done, max(1, run.wanted), _BAR, tone), " ", counts)
+    counts = counts_line(run, short=True) if run.tasks_listed else line(f"{run.done} of {run.desired} running")
+    return line(gauge(run.done, max(1, run.desired), _BAR, tone), " ", counts)
 
 
-def _failures(service: Service, moment: Moment) -> Line:
+def _failures(service: Service, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import failures_line
 
-    run = stand(service, moment)
-    return failures_line(run) if run.phase.moves or run.failures else ()
+    run = current_rollout(service, ctx)
+    return failures_line(run) if run.phase.in_progress or run.failures else ()
 
 
-def _detail(service: Service, moment: Moment, cells: int) -> Detail:
+def _detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
     from tui.details.rollout.attempt import rollout_detail
 
-    return rollout_detail(stand(service, moment), moment, cells)
+    return rollout_detail(current_rollout(service, ctx), ctx, cells)
 
 
-def _fault(service: Service, moment: Moment) -> bool:
-    run = stand(service, moment)
+def _fault(service: Service, ctx: RenderContext) -> bool:
+    run = current_rollout(service, ctx)
     return run.phase not in ("updating", "starting", "done") or bool(run.failures)
 
 
@@ -115,15 +115,22 @@ ROLLOUTS: TableSpec[Service] = TableSpec(
             "STATE",
             17,
             _state,
-            lambda r, m: (_ORDER.index(str(stand(r, m).phase)), -_last(r)),
+            lambda r, m: (_ORDER.index(str(current_rollout(r, m).phase)), -_last(r)),
             keep=True,
             sort_key="S",
             narrow=14,
         ),
         Column(
-            "progress", "PROGRESS", 26, _progress, lambda r, m: -stand(r, m).left, keep=True, sort_key="P", narrow=26
+            "progress",
+            "PROGRESS",
+            26,
+            _progress,
+            lambda r, m: -current_rollout(r, m).remaining,
+            keep=True,
+            sort_key="P",
+            narrow=26,
         ),
-        Column("failures", "FAILURES", 38, _failures, lambda r, m: -stand(r, m).failures, wide=True),
+        Column("failures", "FAILURES", 38, _failures, lambda r, m: -current_rollout(r, m).failures, wide=True),
         Column("change", "CHANGE", 0, _change, lambda r, m: r.image, drop=2),
         Column(
             "since",
@@ -139,12 +146,12 @@ ROLLOUTS: TableSpec[Service] = TableSpec(
     order=("state",),
     filters={
         "name": lambda r, m: r.name,
-        "state": lambda r, m: str(stand(r, m).phase),
+        "state": lambda r, m: str(current_rollout(r, m).phase),
         "image": lambda r, m: r.image,
         "stack": lambda r, m: r.stack,
         "id": lambda r, m: r.id,
     },
-    haystack=lambda r, m: f"{r.name}\n{stand(r, m).phase}\n{plain(_change(r, m))}",
+    haystack=lambda r, m: f"{r.name}\n{current_rollout(r, m).phase}\n{plain(_change(r, m))}",
     fault=_fault,
     detail=_detail,
     empty=("No rollouts in the last hour.", "In Services, i changes the image and s scales."),

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Changes, Key, Kind, Mode, Service, Snapshot, Value
-from backends.state.judged import services_health
+from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth, service_health
 from backends.state.severity import severity
 from tui.details.service import service_detail
-from tui.look.symbols import judged
-from tui.places import Place
+from tui.locations import Location
+from tui.look.symbols import health_state
 from tui.tables.cells import age_column, image_column, labels_text, stack_name, state_column, text_column
 from tui.tables.load import load_columns, load_measures
-from tui.tables.spec import Column, Moment, Record, TableSpec
+from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
 
@@ -35,36 +35,36 @@ class ServiceRow(Value, frozen=True, kw_only=True):
         return self.service.key
 
 
-def _services(snapshot: Snapshot, place: Place) -> Iterable[Service]:
-    scope = place.scope[-1] if place.scope else None
+def _services(snapshot: Snapshot, location: Location) -> Iterable[Service]:
+    scope = location.scope[-1] if location.scope else None
     if scope is None:
         return snapshot.services.values()
-    known = relations(snapshot)
+    related = relations(snapshot)
     if scope.kind is Kind.STACK:
-        return known.services_of_stack(scope.id)
+        return related.services_of_stack(scope.id)
     if scope.kind is Kind.NODE:
-        ids = {t.service_id for t in known.tasks_on(scope.id) if not t.is_over}
+        ids = {t.service_id for t in related.tasks_on(scope.id) if not t.is_over}
         return [snapshot.services[i] for i in ids if i in snapshot.services]
-    return known.users(scope).services
+    return related.users(scope).services
 
 
-def _in_stack(place: Place) -> bool:
-    return bool(place.scope) and place.scope[-1].kind is Kind.STACK
+def _in_stack(location: Location) -> bool:
+    return bool(location.scope) and location.scope[-1].kind is Kind.STACK
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[ServiceRow]:
-    inside = _in_stack(place)
-    return [ServiceRow(service=s, in_stack=inside) for s in _services(snapshot, place)]
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[ServiceRow]:
+    inside = _in_stack(location)
+    return [ServiceRow(service=s, in_stack=inside) for s in _services(snapshot, location)]
 
 
-def _row(snapshot: Snapshot, place: Place, key: Key) -> ServiceRow | None:
+def _row(snapshot: Snapshot, location: Location, key: Key) -> ServiceRow | None:
     service = snapshot.services.get(key.id)
-    if service is None or (place.scope and not any(s.id == service.id for s in _services(snapshot, place))):
+    if service is None or (location.scope and not any(s.id == service.id for s in _services(snapshot, location))):
         return None
-    return ServiceRow(service=service, in_stack=_in_stack(place))
+    return ServiceRow(service=service, in_stack=_in_stack(location))
 
 
-def affected_services(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
+def affected_services(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Services that a change touches: themselves, and those of changed tasks. A node touches all."""
     keys: set[Key] = set()
     for key in changes.keys:
@@ -74,31 +74,31 @@ def affected_services(snapshot: Snapshot, place: Place, changes: Changes) -> set
             task = snapshot.tasks.get(key.id)
             if task is not None:
                 keys.add(Key(Kind.SERVICE, task.service_id))
-        elif key.kind is Kind.NODE or key in place.scope:
+        elif key.kind is Kind.NODE or key in location.scope:
             return None
     return keys
 
 
-def health(service: Service, moment: Moment) -> ServiceHealth:
+def health(service: Service, ctx: RenderContext) -> ServiceHealth:
     """The state of a service at the moment; remembered while nothing of it changes."""
-    known = services_health(moment.snapshot, moment.now).get(service.id)
-    return known or service_health(service, None, moment.snapshot.nodes, moment.now)
+    cached = services_health(ctx.snapshot, ctx.now).get(service.id)
+    return cached or service_health(service, None, ctx.snapshot.nodes, ctx.now)
 
 
-def replicas_cell(service: Service, moment: Moment) -> Line:
+def replicas_cell(service: Service, ctx: RenderContext) -> Line:
     """``3/4``; bold and coloured where something is missing."""
-    h = health(service, moment)
+    h = health(service, ctx)
     if h.word == "complete":
         return ((f"{h.wanted}/{h.wanted}", ""),)
     tone = severity(h.word)
-    loud = tone in ("err", "warn") and h.running < h.wanted
-    return ((h.replicas, f"{tone} bold" if loud else "muted" if h.word == "stopped" else ""),)
+    highlight = tone in ("err", "warn") and h.running < h.wanted
+    return ((h.replicas, f"{tone} bold" if highlight else "muted" if h.word == "stopped" else ""),)
 
 
-def state_line(service: Service, moment: Moment) -> Line:
+def state_line(service: Service, ctx: RenderContext) -> Line:
     """``◐ updating 3/8``: the state, during a rollout with how far it is."""
-    h = health(service, moment)
-    return judged(h.word, f"updating {h.updated}/{h.wanted}" if h.word == "updating" and h.wanted else "")
+    h = health(service, ctx)
+    return health_state(h.word, f"updating {h.updated}/{h.wanted}" if h.word == "updating" and h.wanted else "")
 
 
 def ports_cell(service: Service) -> Line:
@@ -112,28 +112,28 @@ def ports_cell(service: Service) -> Line:
     return tuple(out)
 
 
-def _networks(row: ServiceRow, moment: Moment) -> str:
-    return ", ".join(n.name for n in relations(moment.snapshot).networks_of(row.service))
+def _networks(row: ServiceRow, ctx: RenderContext) -> str:
+    return ", ".join(n.name for n in relations(ctx.snapshot).networks_of(row.service))
 
 
-def _missing(row: ServiceRow, moment: Moment) -> tuple[int, int]:
-    h = health(row.service, moment)
+def _missing(row: ServiceRow, ctx: RenderContext) -> tuple[int, int]:
+    h = health(row.service, ctx)
     return (h.running - h.wanted, h.wanted)
 
 
-def _fault(row: ServiceRow, moment: Moment) -> bool:
-    return severity(health(row.service, moment).word) in ("err", "warn")
+def _fault(row: ServiceRow, ctx: RenderContext) -> bool:
+    return severity(health(row.service, ctx).word) in ("err", "warn")
 
 
-def _haystack(row: ServiceRow, moment: Moment) -> str:
+def _haystack(row: ServiceRow, ctx: RenderContext) -> str:
     s = row.service
-    return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, moment).word}\n{s.id[:12]}"
+    return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, ctx).word}\n{s.id[:12]}"
 
 
-def _record(row: ServiceRow, moment: Moment) -> Record:
+def _record(row: ServiceRow, ctx: RenderContext) -> Record:
     """JSON of a service. ``state`` is the word on screen (``healthy``, ``failing``, ``pending``, …)."""
     s = row.service
-    h = health(s, moment)
+    h = health(s, ctx)
     return {
         "id": s.id,
         "name": s.name,
@@ -147,7 +147,7 @@ def _record(row: ServiceRow, moment: Moment) -> Record:
         "ports": [
             {"published": p.published, "target": p.target, "protocol": p.protocol, "mode": p.mode} for p in s.ports
         ],
-        "networks": [n.name for n in relations(moment.snapshot).networks_of(s)],
+        "networks": [n.name for n in relations(ctx.snapshot).networks_of(s)],
         "stack": s.stack,
         "update": s.update.state if s.update else "",
         "created": stamp(s.created),

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from backends.model import STACK_LABEL, Changes, Key, Kind, Snapshot, Stack
 from backends.state.severity import rank, severity
-from tui.details.stack import stack_detail, stack_services, stack_state_line, stack_tasks, stack_words
-from tui.places import Place
+from tui.details.stack import stack_detail, stack_services, stack_state_counts, stack_state_line, stack_tasks
+from tui.locations import Location
 from tui.tables.cells import age_column, count_column, text_column
 from tui.tables.load import load_columns, load_measures
-from tui.tables.spec import Column, Moment, Record, TableSpec
+from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
 
 #: Tool that deployed a stack, by the labels of its services.
-_MAKERS = (("com.docker.stack.image", "docker stack deploy"), ("com.docker.compose.project", "docker compose"))
+_DEPLOY_TOOLS = (("com.docker.stack.image", "docker stack deploy"), ("com.docker.compose.project", "docker compose"))
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Changed stacks, and those of changed services and tasks."""
     keys: set[Key] = set()
     for key in changes.keys:
@@ -32,33 +32,33 @@ def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | 
     return keys
 
 
-def _tasks(stack: Stack, moment: Moment) -> Line:
-    running, wanted = stack_tasks(stack, moment)
-    return ((f"{running}/{wanted}", "warn bold" if running < wanted else ""),)
+def _tasks(stack: Stack, ctx: RenderContext) -> Line:
+    running, desired = stack_tasks(stack, ctx)
+    return ((f"{running}/{desired}", "warn bold" if running < desired else ""),)
 
 
-def _worst(stack: Stack, moment: Moment) -> tuple[int, str]:
-    return min(((rank(word), word) for word in stack_words(stack, moment)), default=(9, ""))
+def _worst(stack: Stack, ctx: RenderContext) -> tuple[int, str]:
+    return min(((rank(word), word) for word in stack_state_counts(stack, ctx)), default=(9, ""))
 
 
-def _maker(stack: Stack, moment: Moment) -> str:
-    labels = [key for s in stack_services(stack, moment.snapshot) for key in s.labels]
-    return next((maker for label, maker in _MAKERS if label in labels), "")
+def _deployed_by(stack: Stack, ctx: RenderContext) -> str:
+    labels = [key for s in stack_services(stack, ctx.snapshot) for key in s.labels]
+    return next((maker for label, maker in _DEPLOY_TOOLS if label in labels), "")
 
 
-def _record(stack: Stack, moment: Moment) -> Record:
-    snapshot = moment.snapshot
-    running, wanted = stack_tasks(stack, moment)
+def _record(stack: Stack, ctx: RenderContext) -> Record:
+    snapshot = ctx.snapshot
+    running, desired = stack_tasks(stack, ctx)
     return {
         "name": stack.name,
-        "state": _worst(stack, moment)[1],
+        "state": _worst(stack, ctx)[1],
         "running": running,
-        "wanted": wanted,
+        "wanted": desired,
         "services": [service.name for service in stack_services(stack, snapshot)],
         "networks": [snapshot.networks[id].name for id in stack.networks if id in snapshot.networks],
         "configs": [snapshot.configs[id].name for id in stack.configs if id in snapshot.configs],
         "secrets": [snapshot.secrets[id].name for id in stack.secrets if id in snapshot.secrets],
-        "deployed_by": _maker(stack, moment),
+        "deployed_by": _deployed_by(stack, ctx),
         "created": stamp(stack.created),
     }
 
@@ -79,17 +79,17 @@ STACKS: TableSpec[Stack] = TableSpec(
         count_column("networks", "NETWORKS", 8, lambda r, m: len(r.networks), drop=2, sort_key="W"),
         age_column("age", "AGE", 4, lambda r: r.created, drop=1, sort_key="B"),
         *load_columns(lambda r: r.key, shown=2, drop=0),
-        text_column("maker", "DEPLOYED BY", 20, _maker, "muted", wide=True),
+        text_column("maker", "DEPLOYED BY", 20, _deployed_by, "muted", wide=True),
     ),
     order=("name",),
     measures=load_measures(lambda r: r.key),
     filters={
         "name": lambda r, m: r.name,
-        "state": lambda r, m: " ".join(stack_words(r, m)),
+        "state": lambda r, m: " ".join(stack_state_counts(r, m)),
         "service": lambda r, m: " ".join(s.name for s in stack_services(r, m.snapshot)),
         "network": lambda r, m: " ".join(m.snapshot.networks[i].name for i in r.networks if i in m.snapshot.networks),
     },
-    fault=lambda r, m: any(severity(word) in ("err", "warn") for word in stack_words(r, m)),
+    fault=lambda r, m: any(severity(word) in ("err", "warn") for word in stack_state_counts(r, m)),
     record=_record,
     printed="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,

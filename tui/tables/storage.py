@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 from backends.model import Changes, Config, Image, Key, Kind, Secret, Snapshot, Volume
 from backends.state.relations import relations
 from tui.details.storage import data_detail, image_detail, user_names, volume_detail
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.cells import (
     age_column,
     count_column,
@@ -19,8 +19,8 @@ from tui.tables.cells import (
     node_column,
     text_column,
 )
-from tui.tables.spec import Column, Detail, Moment, Record, TableSpec
-from tui.tables.unasked import asked_note, silent_style, unasked_rows
+from tui.tables.spec import Column, Detail, Record, RenderContext, TableSpec
+from tui.tables.unconnected import coverage_note, stale_style, unconnected_rows
 from tui.text.ago import size, stamp
 from tui.text.fit import image_line
 
@@ -32,8 +32,8 @@ _N = TypeVar("_N", Volume, Image)
 def _users_column(width: int) -> Column[Any]:
     """Services and containers that use it."""
 
-    def count(item: _Any, moment: Moment) -> int:
-        users = relations(moment.snapshot).users(item.key)
+    def count(item: _Any, ctx: RenderContext) -> int:
+        users = relations(ctx.snapshot).users(item.key)
         return len(users.services) + len(users.containers)
 
     return Column(
@@ -47,55 +47,55 @@ def _users_column(width: int) -> Column[Any]:
     )
 
 
-def _used(item: _Any, moment: Moment) -> str:
-    return " ".join(user_names(item.key, moment.snapshot))
+def _used(item: _Any, ctx: RenderContext) -> str:
+    return " ".join(user_names(item.key, ctx.snapshot))
 
 
-def _users(item: _Any, moment: Moment) -> Record:
+def _users(item: _Any, ctx: RenderContext) -> Record:
     """The part of its JSON on what uses it; containers of the services are left out."""
-    users = relations(moment.snapshot).users(item.key)
-    names = user_names(item.key, moment.snapshot)
+    users = relations(ctx.snapshot).users(item.key)
+    names = user_names(item.key, ctx.snapshot)
     count = len(users.services)
     return {"services": list(names[:count]), "containers": list(names[count:])}
 
 
-def _volume_record(v: Volume, moment: Moment) -> Record:
+def _volume_record(v: Volume, ctx: RenderContext) -> Record:
     return {
         "name": v.name,
-        "node": moment.snapshot.node_name(v.node_id),
+        "node": ctx.snapshot.node_name(v.node_id),
         "node_id": v.node_id,
         "driver": v.driver,
         "scope": v.scope,
         "mountpoint": v.mountpoint,
-        **_users(v, moment),
+        **_users(v, ctx),
         "created": stamp(v.created),
         "options": dict(v.options),
         "labels": dict(v.labels),
     }
 
 
-def _image_record(i: Image, moment: Moment) -> Record:
+def _image_record(i: Image, ctx: RenderContext) -> Record:
     return {
         "id": i.image_id,
         "name": i.name,
-        "node": moment.snapshot.node_name(i.node_id),
+        "node": ctx.snapshot.node_name(i.node_id),
         "node_id": i.node_id,
         "tags": list(i.tags),
         "digests": list(i.digests),
         "size": i.size,
-        **_users(i, moment),
+        **_users(i, ctx),
         "created": stamp(i.created),
         "labels": dict(i.labels),
     }
 
 
-def _swarm_record(item: Config | Secret, moment: Moment) -> Record:
+def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
     return {
         "id": item.id,
         "name": item.name,
         **({"size": item.size} if isinstance(item, Config) else {"driver": item.driver}),
         "templating": item.templating,
-        "services": _users(item, moment)["services"],
+        "services": _users(item, ctx)["services"],
         "stack": item.stack,
         "created": stamp(item.created),
         "updated": stamp(item.updated),
@@ -103,10 +103,10 @@ def _swarm_record(item: Config | Secret, moment: Moment) -> Record:
     }
 
 
-def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Place, Changes], Iterable[Key] | None]:
+def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
     """Changed objects of the kind, or all after a change of ``users``, which may use any of them."""
 
-    def affected(snapshot: Snapshot, place: Place, changes: Changes) -> Iterable[Key] | None:
+    def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
         if any(key.kind in users for key in changes.keys):
             return None
         return [key for key in changes.keys if key.kind is kind]
@@ -114,32 +114,32 @@ def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Place, 
     return affected
 
 
-def _table_of_nodes(
+def _per_node_table(
     kind: Kind,
     objects: Callable[[Snapshot], Mapping[str, _N]],
     columns: tuple[Column[_N], ...],
-    filters: dict[str, Callable[[_N, Moment], str]],
-    detail: Callable[[_N, Moment, int], Detail],
-    record: Callable[[_N, Moment], Record],
+    filters: dict[str, Callable[[_N, RenderContext], str]],
+    detail: Callable[[_N, RenderContext, int], Detail],
+    record: Callable[[_N, RenderContext], Record],
     printed: str,
-    makes: str,
+    empty_hint: str,
 ) -> TableSpec[_N]:
     """Builds the lists of volumes and images, which each node has its own of."""
     users = frozenset({Kind.SERVICE, Kind.CONTAINER})
 
-    def inside(item: _N | None, place: Place) -> bool:
-        scope = place.scope[-1] if place.scope else None
+    def in_scope(item: _N | None, location: Location) -> bool:
+        scope = location.scope[-1] if location.scope else None
         return item is not None and (scope is None or (scope.kind is Kind.NODE and item.node_id == scope.id))
 
-    def row(snapshot: Snapshot, place: Place, key: Key) -> _N | None:
+    def row(snapshot: Snapshot, location: Location, key: Key) -> _N | None:
         item = objects(snapshot).get(key.id)
-        return item if inside(item, place) else None
+        return item if in_scope(item, location) else None
 
     return TableSpec(
         id=f"{kind.value}s",
         title=f"{kind.value.capitalize()}s",
         kind=kind,
-        rows=lambda s, p: [item for item in objects(s).values() if inside(item, p)],
+        rows=lambda s, p: [item for item in objects(s).values() if in_scope(item, p)],
         row=row,
         affected=_affected(kind, users),
         depends=users,
@@ -154,15 +154,15 @@ def _table_of_nodes(
         record=record,
         printed=printed,
         detail=detail,
-        style=lambda r, m: silent_style(r.node_id, m),
-        note=asked_note,
-        footer=lambda m, p, cells: unasked_rows(m, p, kind, cells),
-        empty=(f"No {kind.value}s on the connected nodes.", makes),
+        style=lambda r, m: stale_style(r.node_id, m),
+        note=coverage_note,
+        footer=lambda m, p, cells: unconnected_rows(m, p, kind, cells),
+        empty=(f"No {kind.value}s on the connected nodes.", empty_hint),
         needs=frozenset({kind, Kind.CONTAINER}),
     )
 
 
-VOLUMES: TableSpec[Volume] = _table_of_nodes(
+VOLUMES: TableSpec[Volume] = _per_node_table(
     Kind.VOLUME,
     lambda snapshot: snapshot.volumes,
     (
@@ -181,7 +181,7 @@ VOLUMES: TableSpec[Volume] = _table_of_nodes(
     "Create one with docker volume create; services create theirs.",
 )
 
-IMAGES: TableSpec[Image] = _table_of_nodes(
+IMAGES: TableSpec[Image] = _per_node_table(
     Kind.IMAGE,
     lambda snapshot: snapshot.images,
     (
@@ -215,12 +215,12 @@ IMAGES: TableSpec[Image] = _table_of_nodes(
 )
 
 
-def _table_of_swarm(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]]) -> TableSpec[_S]:
+def _swarm_table(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]]) -> TableSpec[_S]:
     """Builds the lists of configs and secrets, which the managers hold."""
     users = frozenset({Kind.SERVICE})
 
-    def inside(item: _S | None, snapshot: Snapshot, place: Place) -> bool:
-        scope = place.scope[-1] if place.scope else None
+    def in_scope(item: _S | None, snapshot: Snapshot, location: Location) -> bool:
+        scope = location.scope[-1] if location.scope else None
         if scope is None or item is None:
             return item is not None
         if scope.kind is Kind.STACK:
@@ -229,15 +229,15 @@ def _table_of_swarm(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]])
             service.key == scope for service in relations(snapshot).users(item.key).services
         )
 
-    def row(snapshot: Snapshot, place: Place, key: Key) -> _S | None:
+    def row(snapshot: Snapshot, location: Location, key: Key) -> _S | None:
         item = objects(snapshot).get(key.id)
-        return item if inside(item, snapshot, place) else None
+        return item if in_scope(item, snapshot, location) else None
 
     return TableSpec(
         id=f"{kind.value}s",
         title=f"{kind.value.capitalize()}s",
         kind=kind,
-        rows=lambda s, p: [item for item in objects(s).values() if inside(item, s, p)],
+        rows=lambda s, p: [item for item in objects(s).values() if in_scope(item, s, p)],
         row=row,
         affected=_affected(kind, users),
         depends=users,
@@ -265,5 +265,5 @@ def _table_of_swarm(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]])
     )
 
 
-CONFIGS: TableSpec[Config] = _table_of_swarm(Kind.CONFIG, lambda snapshot: snapshot.configs)
-SECRETS: TableSpec[Secret] = _table_of_swarm(Kind.SECRET, lambda snapshot: snapshot.secrets)
+CONFIGS: TableSpec[Config] = _swarm_table(Kind.CONFIG, lambda snapshot: snapshot.configs)
+SECRETS: TableSpec[Secret] = _swarm_table(Kind.SECRET, lambda snapshot: snapshot.secrets)

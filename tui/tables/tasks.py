@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from backends.model import Changes, Key, Kind, Snapshot, Task, Value
 from backends.state.relations import relations
 from backends.state.wording import short_image
-from tui.details.errors import error_text, fingerprint, happened
+from tui.details.errors import error_text, fingerprint, state_time
 from tui.details.task import note, task_detail, task_state, task_state_line
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.cells import (
     age_column,
     image_column,
@@ -22,13 +22,13 @@ from tui.tables.cells import (
     text_column,
 )
 from tui.tables.load import load_columns, load_measures
-from tui.tables.spec import Column, Moment, Record, TableSpec
+from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import stamp
 from tui.text.fit import width, wrap
 from tui.text.span import Line
 
 #: An error up to this length stands in the ERROR column; longer ones get rows of their own below.
-SHORT = 23
+MAX_INLINE_ERROR = 23
 
 
 class TaskRow(Value, frozen=True, kw_only=True):
@@ -41,7 +41,7 @@ class TaskRow(Value, frozen=True, kw_only=True):
     """Whether another task has its slot now, or none is meant to."""
     error: str = ""
     """The error to be told in full: its own, or of a task that is being started again that of the one before."""
-    told: str = ""
+    same_error_as: str = ""
     """Where the same error is told already (``slot 3``); then it is not told again."""
 
     @property
@@ -51,97 +51,101 @@ class TaskRow(Value, frozen=True, kw_only=True):
 
 
 #: Of one task: whether it is past, its error, and where that is told already.
-_Standing = dict[str, tuple[bool, str, str]]
-_KNOWN: dict[str, tuple[Sequence[Task], _Standing]] = {}
+_TaskStatuses = dict[str, tuple[bool, str, str]]
+_CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
-def _standing(service_id: str, snapshot: Snapshot) -> _Standing:
+def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
     """Compares the tasks of a service; cached while none of them changes."""
     tasks = relations(snapshot).tasks_of(service_id)
-    known = _KNOWN.get(service_id)
-    if known is not None and known[0] is tasks:
-        return known[1]
-    if len(_KNOWN) > 2 * len(snapshot.services) + 64:
-        _KNOWN.clear()
+    cached = _CACHE.get(service_id)
+    if cached is not None and cached[0] is tasks:
+        return cached[1]
+    if len(_CACHE) > 2 * len(snapshot.services) + 64:
+        _CACHE.clear()
     slots: dict[tuple[int, str], list[Task]] = {}
     for task in tasks:
         slots.setdefault((task.slot, "" if task.slot else task.node_id), []).append(task)
     current: dict[str, list[Task]] = {}
     for mates in slots.values():
-        present = _present(mates)
+        present = _current_task(mates)
         if present is not None:
             current[present.id] = mates
-    told: dict[str, str] = {}
-    standing: _Standing = {}
+    first_shown: dict[str, str] = {}
+    statuses: _TaskStatuses = {}
 
-    def turn(task: Task) -> tuple[bool, bool, int, float]:
+    def sort_key(task: Task) -> tuple[bool, bool, int, float]:
         # The failed task shows its error; its successors only refer to it.
-        here = task.id in current
-        return (not here, here and not error_text(task), task.slot if here else 0, -happened(task))
+        is_current = task.id in current
+        return (not is_current, is_current and not error_text(task), task.slot if is_current else 0, -state_time(task))
 
-    for task in sorted(tasks, key=turn):
+    for task in sorted(tasks, key=sort_key):
         text = error_text(task)
         if not text and task.id in current and task.state != "running":
             failed = [t for t in current[task.id] if t.failed]
-            text = error_text(max(failed, key=happened)) if failed else ""
-        print_ = fingerprint(text)
-        standing[task.id] = (task.id not in current, text, told.get(print_, "") if text else "")
+            text = error_text(max(failed, key=state_time)) if failed else ""
+        error_key = fingerprint(text)
+        statuses[task.id] = (task.id not in current, text, first_shown.get(error_key, "") if text else "")
         if text:
-            told.setdefault(print_, f"slot {task.slot}" if task.slot else "the one above")
-    _KNOWN[service_id] = (tasks, standing)
-    return standing
+            first_shown.setdefault(error_key, f"slot {task.slot}" if task.slot else "the one above")
+    _CACHE[service_id] = (tasks, statuses)
+    return statuses
 
 
-def _present(mates: Sequence[Task]) -> Task | None:
+def _current_task(mates: Sequence[Task]) -> Task | None:
     """The task that has a slot now; ``None`` where nothing is meant to run in it and none failed there."""
-    meant = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
-    newest = max([t for t in meant if not t.is_over] or meant or mates, key=lambda t: t.created or 0.0)
-    return newest if meant or newest.failed or newest.state == "complete" else None
+    desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
+    newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
+    return newest if desired or newest.failed or newest.state == "complete" else None
 
 
 def _make(task: Task, snapshot: Snapshot) -> TaskRow:
-    past, error, told = _standing(task.service_id, snapshot).get(task.id, (task.is_over, error_text(task), ""))
-    return TaskRow(task=task, name=relations(snapshot).task_name(task), past=past, error=error, told=told)
+    past, error, same_error_as = _task_statuses(task.service_id, snapshot).get(
+        task.id, (task.is_over, error_text(task), "")
+    )
+    return TaskRow(
+        task=task, name=relations(snapshot).task_name(task), past=past, error=error, same_error_as=same_error_as
+    )
 
 
-def _tasks(snapshot: Snapshot, place: Place) -> Iterable[Task]:
-    scope = place.scope[-1] if place.scope else None
+def _tasks(snapshot: Snapshot, location: Location) -> Iterable[Task]:
+    scope = location.scope[-1] if location.scope else None
     if scope is None:
         return snapshot.tasks.values()
-    known = relations(snapshot)
+    related = relations(snapshot)
     if scope.kind is Kind.SERVICE:
-        return known.tasks_of(scope.id)
+        return related.tasks_of(scope.id)
     if scope.kind is Kind.NODE:
-        return known.tasks_on(scope.id)
+        return related.tasks_on(scope.id)
     if scope.kind is Kind.NETWORK:
-        return known.tasks_in(scope.id)
+        return related.tasks_in(scope.id)
     if scope.kind is Kind.STACK:
-        return [t for s in known.services_of_stack(scope.id) for t in known.tasks_of(s.id)]
+        return [t for s in related.services_of_stack(scope.id) for t in related.tasks_of(s.id)]
     return ()
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[TaskRow]:
-    return [_make(task, snapshot) for task in _tasks(snapshot, place)]
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[TaskRow]:
+    return [_make(task, snapshot) for task in _tasks(snapshot, location)]
 
 
-def _row(snapshot: Snapshot, place: Place, key: Key) -> TaskRow | None:
+def _row(snapshot: Snapshot, location: Location, key: Key) -> TaskRow | None:
     task = snapshot.tasks.get(key.id)
     if task is None:
         return None
-    scope = place.scope[-1] if place.scope else None
+    scope = location.scope[-1] if location.scope else None
     if scope is not None:
         if scope.kind is Kind.SERVICE:
             inside = task.service_id == scope.id
         elif scope.kind is Kind.NODE:
             inside = task.node_id == scope.id
         else:
-            inside = any(t.id == task.id for t in _tasks(snapshot, place))
+            inside = any(t.id == task.id for t in _tasks(snapshot, location))
         if not inside:
             return None
     return _make(task, snapshot)
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Changed tasks with the others of their service: which of them is past, and whose error was told, may be
     another now. A service or node touches all (names, restart delays)."""
     keys: set[Key] = set()
@@ -158,88 +162,88 @@ def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> set[Key] | 
     return keys
 
 
-def _error_cell(row: TaskRow, moment: Moment) -> Line:
-    if row.told and error_text(row.task):
+def _error_cell(row: TaskRow, ctx: RenderContext) -> Line:
+    if row.same_error_as and error_text(row.task):
         return (("same error", "muted"),)
-    if row.past and row.error and width(row.error) <= SHORT:
+    if row.past and row.error and width(row.error) <= MAX_INLINE_ERROR:
         return ((row.error, "muted"),)
     if row.past and not row.error and row.task.exit_code is not None and row.task.container_id:
         return ((f"exit {row.task.exit_code}", "muted"),)
     return ()
 
 
-def _under(row: TaskRow, moment: Moment, cells: int) -> Sequence[Line]:
+def _under(row: TaskRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Reason why a task does not run, and its error in full."""
-    said = "" if row.past else note(row.task, moment, row.told)
-    rows: list[Line] = [((part, "muted"),) for part in wrap(said, cells)]
-    if row.error and not row.told and not (row.past and width(row.error) <= SHORT):
+    task_note = "" if row.past else note(row.task, ctx, row.same_error_as)
+    rows: list[Line] = [((part, "muted"),) for part in wrap(task_note, cells)]
+    if row.error and not row.same_error_as and not (row.past and width(row.error) <= MAX_INLINE_ERROR):
         style = "muted" if row.past else "warn" if row.task.state == "pending" else "err"
         rows += [((part, style),) for part in wrap(row.error, cells)]
     return rows
 
 
-def _slot(row: TaskRow, moment: Moment) -> str:
+def _slot(row: TaskRow, ctx: RenderContext) -> str:
     return str(row.task.slot) if row.task.slot else "-"
 
 
-def _slot_sort(row: TaskRow, moment: Moment) -> tuple[float, str]:
+def _slot_sort(row: TaskRow, ctx: RenderContext) -> tuple[float, str]:
     # Groups are sorted apart: past tasks newest first, present ones by slot.
     if row.past:
-        return (-happened(row.task), row.task.id)
-    return (float(row.task.slot), moment.snapshot.node_name(row.task.node_id))
+        return (-state_time(row.task), row.task.id)
+    return (float(row.task.slot), ctx.snapshot.node_name(row.task.node_id))
 
 
-def _name_sort(row: TaskRow, moment: Moment) -> tuple[str, float]:
+def _name_sort(row: TaskRow, ctx: RenderContext) -> tuple[str, float]:
     head, _, tail = row.name.rpartition(".")
     return (head if tail.isdigit() else row.name, float(tail) if tail.isdigit() else 0.0)
 
 
-def _kept(moment: Moment) -> str:
-    keeps = moment.snapshot.swarm.task_history if moment.snapshot.swarm else 0
+def _retention_note(ctx: RenderContext) -> str:
+    keeps = ctx.snapshot.swarm.task_history if ctx.snapshot.swarm else 0
     return f"the swarm keeps {keeps} per slot" if keeps else ""
 
 
-def _group(row: TaskRow, moment: Moment) -> str:
-    return f"Past tasks  {_kept(moment)}".rstrip() if row.past else ""
+def _group(row: TaskRow, ctx: RenderContext) -> str:
+    return f"Past tasks  {_retention_note(ctx)}".rstrip() if row.past else ""
 
 
-def _group_by_slot(row: TaskRow, moment: Moment) -> str:
-    said = "; ".join(filter(None, ("newest first", _kept(moment))))
-    return f"Past tasks  {said}" if row.past else ""
+def _group_by_slot(row: TaskRow, ctx: RenderContext) -> str:
+    caption = "; ".join(filter(None, ("newest first", _retention_note(ctx))))
+    return f"Past tasks  {caption}" if row.past else ""
 
 
-def _fault(row: TaskRow, moment: Moment) -> bool:
+def _fault(row: TaskRow, ctx: RenderContext) -> bool:
     if row.past:
         return row.task.failed
-    return row.task.failed or task_state(row.task, moment) in ("pending", "waiting", "unknown", "failed")
+    return row.task.failed or task_state(row.task, ctx) in ("pending", "waiting", "unknown", "failed")
 
 
-def _addresses(row: TaskRow, moment: Moment) -> str:
+def _addresses(row: TaskRow, ctx: RenderContext) -> str:
     return ", ".join(a.partition("/")[0] for n in row.task.networks for a in n.addresses)
 
 
-def _service(row: TaskRow, moment: Moment) -> str:
-    service = moment.snapshot.services.get(row.task.service_id)
+def _service(row: TaskRow, ctx: RenderContext) -> str:
+    service = ctx.snapshot.services.get(row.task.service_id)
     return service.name if service else row.task.service_id
 
 
-def _stack(row: TaskRow, moment: Moment) -> str:
-    service = moment.snapshot.services.get(row.task.service_id)
+def _stack(row: TaskRow, ctx: RenderContext) -> str:
+    service = ctx.snapshot.services.get(row.task.service_id)
     return service.stack if service else ""
 
 
-def _record(row: TaskRow, moment: Moment) -> Record:
+def _record(row: TaskRow, ctx: RenderContext) -> Record:
     """JSON of a task. ``past`` tells that it was replaced or is no longer wanted; ``last_error`` is its own error, or
     that of the task it replaces."""
     t = row.task
-    found = moment.snapshot.services.get(t.service_id)
+    service = ctx.snapshot.services.get(t.service_id)
     return {
         "id": t.id,
         "name": row.name,
-        "service": found.name if found else "",
+        "service": service.name if service else "",
         "service_id": t.service_id,
         "slot": t.slot,
-        "node": moment.snapshot.node_name(t.node_id) if t.node_id else "",
+        "node": ctx.snapshot.node_name(t.node_id) if t.node_id else "",
         "node_id": t.node_id,
         "state": t.state,
         "desired_state": t.desired_state,

@@ -7,18 +7,18 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
-from backends.model.load import ID_LENGTH, NEAR, NodeLoad
-from backends.state.load import load_of, read_nodes
+from backends.model.load import ID_LENGTH, NEAR_LIMIT, NodeLoad
+from backends.state.load import load_of, monitored_nodes
 from backends.state.relations import relations
-from tui.details.load import marked, percent, reading
+from tui.details.load import metric_line, percent, sampling_summary
 from tui.details.task import task_detail
+from tui.locations import Location
 from tui.look.symbols import gauge, histogram, sym
-from tui.places import Place
 from tui.tables.cells import node_column, text_column
 from tui.tables.containers import CONTAINERS, ContainerRow
 from tui.tables.load import LOAD
-from tui.tables.spec import Column, Detail, Moment, Record
-from tui.tables.unasked import unasked_rows
+from tui.tables.spec import Column, Detail, Record, RenderContext
+from tui.tables.unconnected import unconnected_rows
 from tui.text.ago import size
 from tui.text.fit import fit
 from tui.text.span import Line, line
@@ -27,7 +27,7 @@ from tui.text.span import Line, line
 _GRAPH = 10
 
 
-class TaskRow(ContainerRow, frozen=True, kw_only=True):
+class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
     """Container that only its task tells of: its node's engine does not answer us, its machine does."""
 
     task: Task
@@ -38,52 +38,52 @@ class TaskRow(ContainerRow, frozen=True, kw_only=True):
         return self.task.key
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[ContainerRow]:
-    rows = [row for row in CONTAINERS.rows(snapshot, place) if load_of(snapshot, row.key) is not None]
-    known = relations(snapshot)
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[ContainerRow]:
+    rows = [row for row in CONTAINERS.rows(snapshot, location) if load_of(snapshot, row.key) is not None]
+    related = relations(snapshot)
     for node_id in snapshot.load:
         if (Kind.CONTAINER, node_id) in snapshot.listed_on:
             continue
-        for task in known.tasks_on(node_id):
+        for task in related.tasks_on(node_id):
             if not task.is_over and load_of(snapshot, task.key) is not None:
                 service = snapshot.services.get(task.service_id)
                 labels = {"com.docker.swarm.service.name": service.name} if service else {}
-                box = Container(
+                container = Container(
                     id=task.container_id, node_id=node_id, image=task.image, state=task.state, labels=labels
                 )
-                rows.append(TaskRow(container=box, name=relations(snapshot).task_name(task), task=task))
+                rows.append(TaskLoadRow(container=container, name=relations(snapshot).task_name(task), task=task))
     return rows
 
 
-def _detail(row: ContainerRow, moment: Moment, cells: int) -> Detail:
-    if isinstance(row, TaskRow):
-        return task_detail(row.task, moment, cells)
+def _detail(row: ContainerRow, ctx: RenderContext, cells: int) -> Detail:
+    if isinstance(row, TaskLoadRow):
+        return task_detail(row.task, ctx, cells)
     assert CONTAINERS.detail is not None
-    return CONTAINERS.detail(row, moment, cells)
+    return CONTAINERS.detail(row, ctx, cells)
 
 
-def _past(row: ContainerRow, moment: Moment) -> Line:
+def _cpu_history(row: ContainerRow, ctx: RenderContext) -> Line:
     """All rows have one scale: a whole core, or more where one takes more."""
-    past = [one.cpu for one in moment.history(row.container.id[:ID_LENGTH])]
+    past = [one.cpu for one in ctx.history(row.container.id[:ID_LENGTH])]
     return histogram(past, _GRAPH, top=max(100.0, *past[-_GRAPH:], 0.0))[0]
 
 
-def _share(row: ContainerRow, moment: Moment) -> Line:
-    load = load_of(moment.snapshot, row.key)
+def _memory_gauge(row: ContainerRow, ctx: RenderContext) -> Line:
+    load = load_of(ctx.snapshot, row.key)
     if load is None:
         return ()
     if not load.memory_limit:
         return (("no limit", "muted"),)
-    return gauge(load.memory, load.memory_limit, _GRAPH, "warn" if load.memory_short else "")
+    return gauge(load.memory, load.memory_limit, _GRAPH, "warn" if load.memory_pressure else "")
 
 
-def _record(row: ContainerRow, moment: Moment) -> Record:
+def _record(row: ContainerRow, ctx: RenderContext) -> Record:
     """JSON of a container's load: CPU in percent of one core, the rest in bytes or bytes a second."""
-    load = load_of(moment.snapshot, row.key)
+    load = load_of(ctx.snapshot, row.key)
     assert load is not None
     return {
         "name": row.name,
-        "node": moment.snapshot.node_name(row.container.node_id),
+        "node": ctx.snapshot.node_name(row.container.node_id),
         "service": row.container.service_name,
         "cpu": round(load.cpu, 2),
         "memory": load.memory,
@@ -96,47 +96,49 @@ def _record(row: ContainerRow, moment: Moment) -> Record:
     }
 
 
-def _nodes(moment: Moment, place: Place, cells: int) -> Sequence[Line]:
+def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
     """The nodes that are not read, each with its reason; what reading takes; then the others, those with the least room
     first: CPU, memory and free disk."""
-    snapshot = moment.snapshot
-    unread = [*unasked_rows(moment, place, Kind.CONTAINER, cells)]
-    for id in sorted(read_nodes(snapshot), key=snapshot.node_name):
-        one, name, link = snapshot.load.get(id, NodeLoad()), snapshot.node_name(id), snapshot.links.get(id)
-        if not one.at and (link is None or link.state is LinkState.LIVE):
-            why = f"  not read: {one.problem.removeprefix(f'{name}: ')}" if one.problem else "  not read yet"
+    snapshot = ctx.snapshot
+    unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]
+    for id in sorted(monitored_nodes(snapshot), key=snapshot.node_name):
+        node_load, name, link = snapshot.load.get(id, NodeLoad()), snapshot.node_name(id), snapshot.links.get(id)
+        if not node_load.at and (link is None or link.state is LinkState.LIVE):
+            why = (
+                f"  not read: {node_load.problem.removeprefix(f'{name}: ')}" if node_load.problem else "  not read yet"
+            )
             unread.append(line((f"{sym('unknown')} {name}", "muted"), why))
     read = [(snapshot.node_name(id), one) for id, one in snapshot.load.items() if one.at]
-    read.sort(key=lambda one: (not _lacks_room(one[1]), one[1].disk_free / (one[1].disk or 1), one[0]))
+    read.sort(key=lambda one: (not _is_short_of_resources(one[1]), one[1].disk_free / (one[1].disk or 1), one[0]))
     rows = [_node(name, one) for name, one in read]
     if read:
-        dearest = max((one for _, one in read), key=lambda one: one.cost)
+        costliest = max((one for _, one in read), key=lambda one: one.cost)
         where = "" if len(read) == 1 else " at most"
-        rows.insert(0, ((f"read {reading(dearest)}{where}", "muted"),))
+        rows.insert(0, ((f"read {sampling_summary(costliest)}{where}", "muted"),))
     return [*unread, *rows]
 
 
-def _note(moment: Moment, place: Place) -> str:
+def _note(ctx: RenderContext, location: Location) -> str:
     """``on 2 of 3 nodes``: those that are read."""
-    nodes = moment.snapshot.nodes
-    return f"on {sum(one.at > 0 for one in moment.snapshot.load.values())} of {len(nodes)} nodes" if nodes else ""
+    nodes = ctx.snapshot.nodes
+    return f"on {sum(one.at > 0 for one in ctx.snapshot.load.values())} of {len(nodes)} nodes" if nodes else ""
 
 
-def _lacks_room(node: NodeLoad) -> bool:
-    return node.disk_short or node.memory_used > NEAR * node.memory > 0
+def _is_short_of_resources(node: NodeLoad) -> bool:
+    return node.disk_pressure or node.memory_used > NEAR_LIMIT * node.memory > 0
 
 
 def _node(name: str, node: NodeLoad) -> Line:
     busy, used = node.cpu / (node.cores or 1), 100 * node.memory_used / node.memory if node.memory else 0.0
     parts: list[Line] = [((f"{name:<12.12}", "strong bold"),)]
     if node.cores:
-        parts += [fit(marked(percent(busy), busy >= 90), 7, "r"), line((f" of {node.cores} cpu", "muted"))]
-        parts += [fit(marked(percent(used), used >= 90), 9, "r"), line((f" of {size(node.memory)}", "muted"))]
+        parts += [fit(metric_line(percent(busy), busy >= 90), 7, "r"), line((f" of {node.cores} cpu", "muted"))]
+        parts += [fit(metric_line(percent(used), used >= 90), 9, "r"), line((f" of {size(node.memory)}", "muted"))]
     else:
         parts.append((("  its own load takes Python or awk there", "muted"),))
     if node.disk:
         parts += [
-            fit(marked(size(node.disk_free), node.disk_short), 12, "r"),
+            fit(metric_line(size(node.disk_free), node.disk_pressure), 12, "r"),
             line((f" disk free, {percent(100 * node.disk_free / node.disk)}", "muted")),
         ]
     return line(*parts)
@@ -153,9 +155,9 @@ TOP = replace(
     columns=(
         text_column("name", "NAME", 22, lambda r, m: r.name, cut="m", keep=True, sort_key="N", narrow=18),
         node_column(10, lambda r: r.container.node_id),
-        Column("past", "LAST", _GRAPH, _past, drop=2, group=LOAD),
+        Column("past", "LAST", _GRAPH, _cpu_history, drop=2, group=LOAD),
         *_LOAD[:2],
-        Column("share", "MEM LIMIT", _GRAPH, _share, drop=1, group=LOAD),
+        Column("share", "MEM LIMIT", _GRAPH, _memory_gauge, drop=1, group=LOAD),
         *_LOAD[2:],
     ),
     order=("cpu", "name"),

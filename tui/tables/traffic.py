@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 from backends.model import Changes, Key, Snapshot
 from backends.state.wording import listing
-from backends.traffic.flow import WAITS
+from backends.traffic.flow import NO_RESPONSE_YET
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.tables.cells import count_column, muted, text_column
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock, plural
 from tui.text.fit import wrap_line
 from tui.text.span import Line, line
@@ -22,67 +22,67 @@ if TYPE_CHECKING:
     from tui.details.traffic import TrafficRow
 
 #: Cells from which on there may be several rows about what is missing.
-_ROOMY = 100
+_WIDE_FOOTER = 100
 
 
-def _port(row: TrafficRow, _: Moment) -> Line:
+def _port(row: TrafficRow, _: RenderContext) -> Line:
     port, protocol = row.flow.port, row.flow.protocol
     return line(str(port), ("" if protocol == "tcp" else f"/{protocol}", "muted")) if port else ()
 
 
-def _who(row: TrafficRow, _: Moment) -> Line:
+def _peer(row: TrafficRow, _: RenderContext) -> Line:
     return ((f"{sym('look')} {row.names[2]}", "warn"),) if row.fault else ((row.names[2], ""),)
 
 
 def _count(count: int, row: TrafficRow, tone: str) -> Line:
-    return ((f"{count:,}", tone if count else "muted"),) if row.talks else ()
+    return ((f"{count:,}", tone if count else "muted"),) if row.has_traffic else ()
 
 
-def _detail(row: TrafficRow, moment: Moment, cells: int) -> Detail:
+def _detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
     from tui.details.traffic import row_detail
 
-    return row_detail(row, moment, cells)
+    return row_detail(row, ctx, cells)
 
 
-def _gaps(moment: Moment, _: Place, cells: int) -> Sequence[Line]:
+def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
     """What is missing, and why; one row where there is little room."""
-    traffic = moment.traffic(False)
+    traffic = ctx.traffic(False)
     if traffic is None:
         return ()
     nodes = defaultdict[str, list[str]](list)
     for id, reason in traffic.missing:
-        nodes[reason].append(moment.snapshot.node_name(id))
+        nodes[reason].append(ctx.snapshot.node_name(id))
     rows: list[Line] = []
     for reason, names in nodes.items():
-        sign, tone = ("", "muted") if reason == WAITS else (f"{sym('look')} ", "warn")
+        sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else (f"{sym('look')} ", "warn")
         rows += wrap_line(((f"{sign}not read: {listing(sorted(names))}: {reason}", tone),), cells, indent=2)
-    if traffic.untold and (cells >= _ROOMY or not rows):
-        count = plural(traffic.untold, "connection")
+    if traffic.unattributed and (cells >= _WIDE_FOOTER or not rows):
+        count = plural(traffic.unattributed, "connection")
         rows.append(muted(f"{count} not listed: it cannot be told whose they were"))
     return rows
 
 
-def _since(moment: Moment, _: Place) -> str:
-    traffic = moment.traffic(False)
-    return f"seen since {clock(traffic.since, moment.now)}" if traffic is not None and traffic.since else ""
+def _since(ctx: RenderContext, _: Location) -> str:
+    traffic = ctx.traffic(False)
+    return f"seen since {clock(traffic.since, ctx.now)}" if traffic is not None and traffic.since else ""
 
 
-def _empty(moment: Moment) -> tuple[str, str] | None:
-    traffic = moment.traffic(False)
+def _empty(ctx: RenderContext) -> tuple[str, str] | None:
+    traffic = ctx.traffic(False)
     unread = traffic is not None and traffic.missing and not traffic.since
-    if traffic is not None and unread and any(reason == WAITS for _, reason in traffic.missing):
+    if traffic is not None and unread and any(reason == NO_RESPONSE_YET for _, reason in traffic.missing):
         return "The nodes are being asked.", "Connections come a few seconds after the page was opened."
     return ("No node's connections can be read.", "Below stands why.") if unread else None
 
 
-def _affected(_: Snapshot, __: Place, changes: Changes) -> Iterable[Key] | None:
+def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | None:
     return None if changes.traffic else ()
 
 
-def traffic_table(rows: Callable[[Snapshot, Place], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
+def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
     """The list of one session. ``pairs`` has columns for both sides; else one has that for the other side."""
     first: tuple[Column[TrafficRow], ...] = (
-        Column("caller", "WHO", 24, _who, lambda r, m: r.names[2], cut="m", keep=True, sort_key="N", narrow=22),
+        Column("caller", "WHO", 24, _peer, lambda r, m: r.names[2], cut="m", keep=True, sort_key="N", narrow=22),
     )
     if pairs:
         first = (
@@ -145,7 +145,7 @@ def traffic_table(rows: Callable[[Snapshot, Place], Iterable[TrafficRow]], *, pa
         note=_since,
         footer=_gaps,
         empty=("No connections yet.", "Each node is asked every few seconds while this page is open."),
-        empty_here=_empty,
+        empty_override=_empty,
         follows=True,
         live=False,
     )

@@ -13,7 +13,7 @@ import struct
 from collections.abc import Callable, Mapping
 
 #: Bytes that may be on their way when another frame is sent: a second of 64 kbit/s.
-MOST_BYTES = 8_000
+MAX_BYTES = 8_000
 _NETLINK_SOCK_DIAG, _BY_FAMILY, _TCP_INFO = 4, 20, 2
 #: Offsets in the answer: ``idiag_wqueue``, and the first attribute; in ``tcp_info``: ``tcpi_bytes_acked``.
 _WAITING_AT, _ATTRIBUTES_AT, _ARRIVED_AT = 76, 88, 120
@@ -30,12 +30,12 @@ def tcp_progress(connection: str) -> tuple[int, int]:
         request += struct.pack("!HH16s16s4xq", int(own_port), int(peer_port), *addresses, -1)
         with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel:
             kernel.send(struct.pack("=IHH8x", 16 + len(request), _BY_FAMILY, 1) + request)
-            answer = kernel.recv(4096, socket.MSG_DONTWAIT)
-        at = _ATTRIBUTES_AT if struct.unpack_from("=H", answer, 4)[0] == _BY_FAMILY else len(answer)
-        while (attribute := struct.unpack_from("=HH", answer, at))[1] != _TCP_INFO:
+            response = kernel.recv(4096, socket.MSG_DONTWAIT)
+        at = _ATTRIBUTES_AT if struct.unpack_from("=H", response, 4)[0] == _BY_FAMILY else len(response)
+        while (attribute := struct.unpack_from("=HH", response, at))[1] != _TCP_INFO:
             at += max(4, (attribute[0] + 3) & ~3)
-        (arrived,) = struct.unpack_from("=Q", answer[at + 4 : at + attribute[0]], _ARRIVED_AT)
-        return arrived, struct.unpack_from("=I", answer, _WAITING_AT)[0]
+        (arrived,) = struct.unpack_from("=Q", response[at + 4 : at + attribute[0]], _ARRIVED_AT)
+        return arrived, struct.unpack_from("=I", response, _WAITING_AT)[0]
     except (AttributeError, OSError, ValueError, struct.error):
         return 0, 0
 
@@ -66,10 +66,10 @@ class Backlog:
 
     def is_long(self) -> bool:
         """Tells whether the next frame should wait."""
-        if self._undelivered > MOST_BYTES:
+        if self._undelivered > MAX_BYTES:
             arrived, waiting = self._progress()
             self._end = self._end or arrived + waiting
-            if (left := min(waiting, self._end - arrived)) > MOST_BYTES:
+            if (left := min(waiting, self._end - arrived)) > MAX_BYTES:
                 return True
             self._undelivered, self._end = max(0, left), 0
         return False

@@ -17,7 +17,7 @@ _SIMPLE = re.compile(
 )
 _WORDS = re.compile(r" +|[^ ]+")
 #: Texts whose cells are kept; a screen needs some hundred.
-_TEXTS = 256
+_CACHE_SIZE = 256
 #: Cells that are alike between two that differ, and are sent all the same: a move is no shorter.
 GAP = 4
 #: Character and mark of a cell of which nothing is known; no character that is sent.
@@ -68,23 +68,23 @@ class Styles:
         """Reads a text; ``None`` where it has more than styles and simple characters."""
         if text in self._texts:
             return self._texts[text]
-        if len(self._texts) >= _TEXTS:
+        if len(self._texts) >= _CACHE_SIZE:
             # Dicts keep their order: the older half goes.
-            for old in list(self._texts)[: _TEXTS // 2]:
+            for old in list(self._texts)[: _CACHE_SIZE // 2]:
                 del self._texts[old]
-        words = _STYLE.split(text)
-        found: Cells | None = None
-        plain = "".join(words[::2])
+        pieces = _STYLE.split(text)
+        parsed: Cells | None = None
+        plain = "".join(pieces[::2])
         if _SIMPLE.fullmatch(plain):
-            style, marks = "", [self.mark("") * len(words[0])]
-            for codes, word in zip(words[1::2], words[2::2], strict=True):
+            style, marks = "", [self.mark("") * len(pieces[0])]
+            for codes, piece in zip(pieces[1::2], pieces[2::2], strict=True):
                 style = "" if codes in ("", "0") else f"{style};{codes}" if style else codes
-                if word:
+                if piece:
                     ink, blank = self.mark(style), self.mark(blank_style(style))
-                    marks += [(blank if run[0] == " " else ink) * len(run) for run in _WORDS.findall(word)]
-            found = Cells(plain, "".join(marks))
-        self._texts[text] = found
-        return found
+                    marks += [(blank if run[0] == " " else ink) * len(run) for run in _WORDS.findall(piece)]
+            parsed = Cells(plain, "".join(marks))
+        self._texts[text] = parsed
+        return parsed
 
 
 def width(text: str) -> int:

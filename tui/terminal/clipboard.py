@@ -11,28 +11,28 @@ import base64
 from collections.abc import Mapping
 
 #: Characters of a DCS that GNU screen takes whole.
-_PIECE = 500
+_MAX_DCS = 500
 #: Seconds to wait for tmux.
-_LIMIT = 3.0
+_TMUX_TIMEOUT = 3.0
 
 
 def wrapped(text: str, environ: Mapping[str, str]) -> str:
     """Wraps OSC 52 for the tmux or screen around us; empty where there is none."""
-    return passed_on(f"\x1b]52;c;{base64.b64encode(text.encode()).decode()}\a", environ)
+    return passthrough(f"\x1b]52;c;{base64.b64encode(text.encode()).decode()}\a", environ)
 
 
-def passed_on(code: str, environ: Mapping[str, str]) -> str:
+def passthrough(code: str, environ: Mapping[str, str]) -> str:
     """Wraps a sequence so that the tmux or screen around us hands it to the terminal; empty where there is none."""
     term = environ.get("TERM", "")
     if environ.get("TMUX") or term.startswith("tmux"):
         # Passed on by tmux before 3.3, and with ``allow-passthrough on``.
         return "\x1bPtmux;" + code.replace("\x1b", "\x1b\x1b") + "\x1b\\"
     if environ.get("STY") or term.startswith("screen"):
-        return "".join(f"\x1bP{code[at : at + _PIECE]}\x1b\\" for at in range(0, len(code), _PIECE))
+        return "".join(f"\x1bP{code[at : at + _MAX_DCS]}\x1b\\" for at in range(0, len(code), _MAX_DCS))
     return ""
 
 
-async def copied(text: str, what: str, environ: Mapping[str, str]) -> str:
+async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
     """Hands a text to the tmux that we are in, and says how far it came."""
     name = what or "it"
     if environ.get("TMUX"):
@@ -50,18 +50,18 @@ async def copied(text: str, what: str, environ: Mapping[str, str]) -> str:
     return f"copied {what}".strip()
 
 
-async def _tmux(text: str, *words: str) -> str | None:
+async def _tmux(text: str, *args: str) -> str | None:
     """Runs a tmux command and returns its output; ``None`` where it fails."""
     pipe, null = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     try:
-        process = await asyncio.create_subprocess_exec("tmux", *words, stdin=pipe, stdout=pipe, stderr=null)
+        process = await asyncio.create_subprocess_exec("tmux", *args, stdin=pipe, stdout=pipe, stderr=null)
     except OSError:
         return None
     try:
-        async with asyncio.timeout(_LIMIT):
-            answer, _ = await process.communicate(text.encode())
+        async with asyncio.timeout(_TMUX_TIMEOUT):
+            output, _ = await process.communicate(text.encode())
     except TimeoutError:
         process.kill()
         await process.wait()
         return None
-    return answer.decode("utf-8", "replace") if process.returncode == 0 else None
+    return output.decode("utf-8", "replace") if process.returncode == 0 else None

@@ -36,17 +36,17 @@ _log = logging.getLogger(__name__)
 #: Signals that end the program; its exit code is 128 and the number, as in shells.
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 #: Seconds of silence after which an escape byte is the key, and the longest wait for input.
-_ESCAPE, _LONGEST_WAIT = 0.04, 1.0
+_ESCAPE_DELAY, _LONGEST_WAIT = 0.04, 1.0
 
 
-class _Screen:
+class _TerminalWriter:
     """Standard output as what Textual's writer takes: UTF-8 whatever the locale says (a terminal that is not gets
     ASCII only), and never an error: where the terminal is gone, that is told and the rest is dropped."""
 
-    def __init__(self, descriptor: int, gone: Callable[[], None]) -> None:
+    def __init__(self, descriptor: int, on_closed: Callable[[], None]) -> None:
         self._descriptor = descriptor
-        self._gone = gone
-        self._due: list[str] = []
+        self._on_closed = on_closed
+        self._pending: list[str] = []
         self._dead = False
 
     def fileno(self) -> int:
@@ -57,12 +57,12 @@ class _Screen:
 
     def write(self, text: str) -> int:
         if not self._dead:
-            self._due.append(text)
+            self._pending.append(text)
         return len(text)
 
     def flush(self) -> None:
-        view = memoryview("".join(self._due).encode("utf-8", "replace"))
-        self._due.clear()
+        view = memoryview("".join(self._pending).encode("utf-8", "replace"))
+        self._pending.clear()
         try:
             while view:
                 try:
@@ -73,15 +73,15 @@ class _Screen:
                     select.select([], [self._descriptor], [])
         except OSError:
             self._dead = True
-            self._gone()
+            self._on_closed()
 
 
-class LendingDriver(LinuxDriver):
+class HandoverDriver(LinuxDriver):
     """``LinuxDriver`` that drops output between ``suspend_application_mode`` and ``resume_application_mode``, takes
     any byte as input, and ends the app with order when the terminal is gone or a signal asks for it."""
 
-    _lent = False
-    _lending = False
+    _handed_over = False
+    _handing_over = False
     """Whether the terminal is just being given away."""
     _finishing: asyncio.Task[None] | None = None
 
@@ -94,11 +94,11 @@ class LendingDriver(LinuxDriver):
         self._stop, self._stopped = socket.socketpair()
         """A byte from one to the other ends the input thread at once."""
         # Not standard error: that may well be sent to a file.
-        self._file = cast("TextIOWrapper[Any]", _Screen(1, self._terminal_gone))
+        self._file = cast("TextIOWrapper[Any]", _TerminalWriter(1, self._on_terminal_closed))
 
     def write(self, data: str) -> None:
         """Writes, or drops what would spoil the shell's screen; all is painted anew on return."""
-        if not self._lent:
+        if not self._handed_over:
             super().write(data)
 
     def flush(self) -> None:
@@ -111,13 +111,13 @@ class LendingDriver(LinuxDriver):
             # A signal that is ignored, as by nohup, stays so.
             if signal.getsignal(number) is not signal.SIG_IGN:
                 with contextlib.suppress(RuntimeError, ValueError):
-                    self._loop.add_signal_handler(number, self._end, 128 + number)
+                    self._loop.add_signal_handler(number, self._shut_down, 128 + number)
 
     def disable_input(self) -> None:
         """Ends reading. At the end of the program nothing that it asked the terminal may reach the shell behind it;
         what is typed while the terminal is lent is for whoever gets it."""
         self._stop.send(b".")
-        if self._lending:
+        if self._handing_over:
             self._disable_mouse_support()
             if self._key_thread is not None:
                 self._key_thread.join()
@@ -127,26 +127,26 @@ class LendingDriver(LinuxDriver):
 
     def suspend_application_mode(self) -> None:
         """Gives the terminal away."""
-        self._lending = True
+        self._handing_over = True
         try:
             super().suspend_application_mode()
         finally:
-            self._lending = False
-        self._lent = True
+            self._handing_over = False
+        self._handed_over = True
 
     def resume_application_mode(self) -> None:
         """Takes it back, and has all painted anew. Where it was never given away, as when the program was stopped
         by a signal that cannot be caught, there is nothing else to do. In the background it cannot be taken: the
         program stops again, as others do, until it is brought to the front."""
-        if self._lent:
-            self._until_in_front()
-        if self._lent:  # the signal that brings it to the front calls this as well, and may have done it by now
-            self._lent = False
+        if self._handed_over:
+            self._wait_for_foreground()
+        if self._handed_over:  # the signal that brings it to the front calls this as well, and may have done it by now
+            self._handed_over = False
             super().resume_application_mode()
         with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
             self._loop.call_soon_threadsafe(self._repaint)
 
-    def _until_in_front(self) -> None:
+    def _wait_for_foreground(self) -> None:
         """``tcdrain`` stops a background process with SIGTTOU. Writing the modes back would too, but could undo the
         raw mode that a nested SIGCONT handler has set since they were read."""
         while True:
@@ -163,28 +163,28 @@ class LendingDriver(LinuxDriver):
     def run_input_thread(self) -> None:
         """Reads keys until the terminal is given away or gone."""
         parser, escapes = XTermParser(self._debug), Escapes()
-        kept, wait, ended = self.keyboard.kept, _ESCAPE, False
+        buffered, wait, ended = self.keyboard.buffered, _ESCAPE_DELAY, False
         while not ended:
             try:
                 # Input that has come by the end is read, too.
                 stopped = self._stopped.fileno()
-                ended = stopped in select.select([self.fileno, stopped], [], [], 0 if kept else wait)[0]
-                text = kept.popleft() if kept else self.keyboard.read()
-                wait = _ESCAPE if text else min(2 * wait, _LONGEST_WAIT)
+                ended = stopped in select.select([self.fileno, stopped], [], [], 0 if buffered else wait)[0]
+                text = buffered.popleft() if buffered else self.keyboard.read()
+                wait = _ESCAPE_DELAY if text else min(2 * wait, _LONGEST_WAIT)
                 if not text and not ended:
                     self.input_paused()
                 now = time.monotonic()
                 for piece in escapes.feed(text, now) if text else escapes.tick(now):
                     if isinstance(piece, Escape):
                         self.process_message(events.Key("escape", "\x1b"))
-                        wait = _ESCAPE  # it is a key only now, and the next pause counts from here
+                        wait = _ESCAPE_DELAY  # it is a key only now, and the next pause counts from here
                         continue
                     for event in parser.feed(piece):
                         self.process_message(event)
                 for event in parser.tick():
                     self.process_message(event)
             except (OSError, EOFError):
-                self._terminal_gone()
+                self._on_terminal_closed()
                 return
             except Exception:
                 # A sequence that the parser cannot take: what follows is read afresh.
@@ -194,12 +194,12 @@ class LendingDriver(LinuxDriver):
     def input_paused(self) -> None:
         """Hook, on the input thread: nothing was typed for ``_ESCAPE`` seconds or more."""
 
-    def _terminal_gone(self) -> None:
+    def _on_terminal_closed(self) -> None:
         """From any thread: as if the program had been told so by a signal."""
         with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
-            self._loop.call_soon_threadsafe(self._end, 128 + signal.SIGHUP)
+            self._loop.call_soon_threadsafe(self._shut_down, 128 + signal.SIGHUP)
 
-    def _end(self, code: int) -> None:
+    def _shut_down(self, code: int) -> None:
         """Ends the app once no change of several steps is half done."""
         from backends.change.run.shutdown import finish_changes, unfinished_titles
 

@@ -17,23 +17,23 @@ from typing import TYPE_CHECKING
 from textual.app import SuspendNotSupported
 
 from backends import folders
-from tui.terminal.handover import as_found, drop
+from tui.terminal.handover import discard_input, preserved_modes
 
 if TYPE_CHECKING:
     from tui.app import DnetApp
 
 #: Editors tried where neither VISUAL nor EDITOR is set.
-_USUAL = ("vi", "nano")
+_FALLBACK_EDITORS = ("vi", "nano")
 #: Options that keep an editor from writing a secret elsewhere: swap files, backups, undo and register histories.
 _VIM = ("-n", "-i", "NONE", "-c", "set nobackup nowritebackup noundofile")
-_DISCREET: Mapping[str, tuple[str, ...]] = {
+_SECRET_OPTIONS: Mapping[str, tuple[str, ...]] = {
     "vim": _VIM,
     "nvim": _VIM,
     "nano": ("--ignorercfiles",),
     "emacs": ("--eval", "(setq make-backup-files nil auto-save-default nil)"),
 }
 #: Seconds that an editor gets to end where the program ends before it.
-_PATIENCE = 2.0
+_TIMEOUT = 2.0
 
 
 class EditorError(Exception):
@@ -44,36 +44,36 @@ def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = Fa
     """Finds the user's editor with its arguments: VISUAL, EDITOR, else vi or nano. Raises ``EditorError``."""
     name = next((name for name in ("VISUAL", "EDITOR") if environ.get(name, "").strip()), "")
     try:
-        words = shlex.split(environ[name]) if name else [one for one in _USUAL if shutil.which(one)][:1]
+        args = shlex.split(environ[name]) if name else [one for one in _FALLBACK_EDITORS if shutil.which(one)][:1]
     except ValueError:
         raise EditorError(f"{name} has a quote that is not closed: {environ[name]}") from None
-    if not words:
+    if not args:
         raise EditorError("No editor was found; set EDITOR to the one you use.")
-    found = shutil.which(folders.whole(words[0]))
-    if found is None:
-        raise EditorError(f"{name} names {words[0]}, which is not installed.")
-    real = Path(found).resolve().name.partition(".")[0]  # vi is mostly a link to vim.basic or vim.tiny
-    return (found, *words[1:], *(_DISCREET.get(real, ()) if secret else ()))
+    executable = shutil.which(folders.expand(args[0]))
+    if executable is None:
+        raise EditorError(f"{name} names {args[0]}, which is not installed.")
+    real = Path(executable).resolve().name.partition(".")[0]  # vi is mostly a link to vim.basic or vim.tiny
+    return (executable, *args[1:], *(_SECRET_OPTIONS.get(real, ()) if secret else ()))
 
 
 async def edit_file(app: DnetApp, path: Path, *, secret: bool = False) -> None:
     """Lends the terminal to the editor until it ends. Raises ``EditorError``, also where the editor ended with an
     error, as by ``:cq``: then the text is not meant to be used."""
     command = editor_command(secret=secret)
-    if code := await lend(app, *command, str(path)):
+    if code := await run_in_terminal(app, *command, str(path)):
         raise EditorError(f"{Path(command[0]).name} ended with exit {code}, so its text was not taken.")
 
 
-async def lend(app: DnetApp, *command: str) -> int:
+async def run_in_terminal(app: DnetApp, *command: str) -> int:
     """Lends the terminal to a program until it ends; its exit code. Raises ``EditorError`` where it does not start."""
     name, code = Path(command[0]).name, 0
     failure: Exception | None = None
     app.pause()
     try:
-        with app.suspend(), as_found(0), _without_interrupts():
+        with app.suspend(), preserved_modes(0), _without_interrupts():
             try:
                 code = await _run(*command)
-                drop()
+                discard_input()
             except Exception as error:
                 # Textual takes the terminal back only where nothing is raised in here.
                 failure = error
@@ -111,7 +111,7 @@ async def _run(*command: str) -> int:
         if process.returncode is None:
             process.terminate()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(_PATIENCE):
+                async with asyncio.timeout(_TIMEOUT):
                     await process.wait()
 
 
@@ -142,12 +142,12 @@ def _folder(*, secret: bool) -> Iterator[Path]:
 def memory_folder(environ: Mapping[str, str] = os.environ, mounts: Path = Path("/proc/self/mounts")) -> str:
     """Finds a folder that is kept in memory, never on a disk. Raises ``EditorError``."""
     try:
-        kinds = {words[1]: words[2] for words in map(str.split, mounts.read_text("utf-8").splitlines())}
+        fs_types = {fields[1]: fields[2] for fields in map(str.split, mounts.read_text("utf-8").splitlines())}
     except OSError:
-        kinds = {}
+        fs_types = {}
     for folder in filter(None, ("/dev/shm", environ.get("XDG_RUNTIME_DIR"))):
         real = Path(folder).resolve()
-        mount = next((str(one) for one in (real, *real.parents) if str(one) in kinds), "")
-        if kinds.get(mount) == "tmpfs" and os.access(real, os.W_OK):
+        mount = next((str(one) for one in (real, *real.parents) if str(one) in fs_types), "")
+        if fs_types.get(mount) == "tmpfs" and os.access(real, os.W_OK):
             return str(real)
     raise EditorError("No folder here is kept in memory only, so a secret cannot be edited; type it into the form.")

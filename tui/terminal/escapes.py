@@ -19,13 +19,13 @@ _SEQUENCES = "\x1b[OPX\\]^_"
 _KEY = re.compile(rf"\x1b(?=[^{re.escape(_SEQUENCES + META)}\t])")
 _BEGIN, _END = "\x1b[200~", "\x1b[201~"
 #: Seconds of silence after which a paste that never ended is ended: no key would do anything any more.
-PATIENCE = 10.0
+PASTE_TIMEOUT = 10.0
 
 
 #: Characters that may have been typed before a line end, and come with it in one piece.
-TYPED = 8
+MAX_TYPED = 8
 #: Characters in one piece that nobody typed.
-LONG = 1000
+PASTE_LENGTH = 1000
 _SEQUENCE = re.compile(r"(\x1b\[[0-?]*[ -/]*[@-~]|\x1bO.|\x1b)")
 
 
@@ -39,56 +39,56 @@ class Escapes:
     def __init__(self) -> None:
         self._held = ""
         self._pasting = False
-        self._heard = 0.0
+        self._last_input = 0.0
 
     def feed(self, text: str, now: float) -> list[str | Escape]:
         """Pieces for the parser, and escape keys between them. ``now`` in seconds of a steady clock."""
-        self._heard = now
+        self._last_input = now
         if not self._held and not self._pasting:
-            text = "".join(_marked(part) for part in _SEQUENCE.split(text)) if is_line(text) else text
+            text = "".join(_bracket_paste(part) for part in _SEQUENCE.split(text)) if may_be_paste(text) else text
         text, self._held = self._held + text, ""
-        found: list[str | Escape] = []
+        pieces: list[str | Escape] = []
         while text:
             mark = _END if self._pasting else _BEGIN
-            head, there, tail = text.partition(mark)
-            if not there:
+            head, separator, tail = text.partition(mark)
+            if not separator:
                 # The beginning of a mark, or an escape key: which of them is known when more comes, or nothing does.
-                begun = next((n for n in range(len(mark) - 1, 0, -1) if head.endswith(mark[:n])), 0)
-                head, self._held = head[: len(head) - begun], head[len(head) - begun :]
-            piece = head + there
-            found += ([piece] if piece else []) if self._pasting else _split(piece)
-            self._pasting ^= bool(there)
+                prefix_length = next((n for n in range(len(mark) - 1, 0, -1) if head.endswith(mark[:n])), 0)
+                head, self._held = head[: len(head) - prefix_length], head[len(head) - prefix_length :]
+            piece = head + separator
+            pieces += ([piece] if piece else []) if self._pasting else _split(piece)
+            self._pasting ^= bool(separator)
             text = tail
-        return found
+        return pieces
 
     def tick(self, now: float) -> list[str | Escape]:
         """Nothing has come for a moment."""
         held, self._held = self._held, ""
         if held:
             return [Escape()] if held == "\x1b" and not self._pasting else [held]
-        if self._pasting and now - self._heard > PATIENCE:
+        if self._pasting and now - self._last_input > PASTE_TIMEOUT:
             self._pasting = False
             return [_END]
         return []
 
 
-def is_line(text: str) -> bool:
+def may_be_paste(text: str) -> bool:
     """Tells whether input came in one piece with a line end, or is too long to have been typed: of a paste more may
     follow at once."""
-    ends = "\r" in text or "\n" in text or len(text) > LONG
+    ends = "\r" in text or "\n" in text or len(text) > PASTE_LENGTH
     return ends and len(text) > 1 and _BEGIN not in text
 
 
-def _marked(text: str) -> str:
+def _bracket_paste(text: str) -> str:
     """Marks a paste where the terminal does not (GNU screen, the Linux console): its line ends would be keys. While a
     link hangs, typed keys come in one piece too, but not that many; a key held down counts once."""
-    pasted = is_line(text) and sum(1 for _ in groupby(text)) > TYPED
+    pasted = may_be_paste(text) and sum(1 for _ in groupby(text)) > MAX_TYPED
     return f"{_BEGIN}{text}{_END}" if pasted else text
 
 
 def _split(piece: str) -> list[str | Escape]:
-    found: list[str | Escape] = []
+    pieces: list[str | Escape] = []
     for number, part in enumerate(_KEY.split(piece)):
-        found += [Escape()] if number else []
-        found += [part] if part else []
-    return found
+        pieces += [Escape()] if number else []
+        pieces += [part] if part else []
+    return pieces

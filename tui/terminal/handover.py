@@ -21,7 +21,7 @@ from backends.api import ExecSession
 from backends.errors import BackendError
 
 #: ``ctrl+]``, as telnet and others have it.
-LEAVE = b"\x1d"
+DETACH_KEY = b"\x1d"
 #: Leave key, ctrl+c and ctrl+d; carriage return and line feed.
 _BACK, _ENTER = b"\x1d\x03\x04", b"\r\n"
 #: Bytes that end a command being typed.
@@ -33,7 +33,7 @@ _INPUT_LIMIT = 65536
 class HandoverEnd:
     """End of a hand-over."""
 
-    left: bool = False
+    detached: bool = False
     """Whether the person left by the leave key while the command still ran."""
     problem: str = ""
     """Why the connection was lost, if it was."""
@@ -60,10 +60,10 @@ class _Output:
                     view = view[os.write(self._descriptor, view) :]
                 except OSError:
                     break  # the terminal is gone; the input side notices too
-            self._tell(self._room.release)
-        self._tell(self._done.set)
+            self._call_on_loop(self._room.release)
+        self._call_on_loop(self._done.set)
 
-    def _tell(self, call: Callable[[], None]) -> None:
+    def _call_on_loop(self, call: Callable[[], None]) -> None:
         with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
             self._loop.call_soon_threadsafe(call)
 
@@ -80,7 +80,7 @@ class _Output:
 
 
 @contextlib.contextmanager
-def as_found(descriptor: int) -> Iterator[None]:
+def preserved_modes(descriptor: int) -> Iterator[None]:
     """The terminal is afterwards exactly as it was found."""
     try:
         before = termios.tcgetattr(descriptor)
@@ -96,7 +96,7 @@ def as_found(descriptor: int) -> Iterator[None]:
 @contextlib.contextmanager
 def raw(descriptor: int) -> Iterator[None]:
     """The terminal in raw mode, and afterwards as it was found."""
-    with as_found(descriptor):
+    with preserved_modes(descriptor):
         with contextlib.suppress(termios.error):
             # Not the default, which drops what is typed and not read yet.
             tty.setraw(descriptor, termios.TCSANOW)
@@ -126,7 +126,7 @@ def window(descriptor: int) -> tuple[int, int]:
     return size.columns or 80, size.lines or 24
 
 
-class _Loan:
+class _Handover:
     """Hand-over: three pumps that end together."""
 
     def __init__(self, session: ExecSession, source: int, sink: int, typed: bytes) -> None:
@@ -134,10 +134,10 @@ class _Loan:
         self._source = source
         self._sink = sink
         self._typed: asyncio.Queue[bytes] = asyncio.Queue()
-        self._due = len(typed)
+        self._queued_bytes = len(typed)
         self._last = b""
         """The last byte typed."""
-        self._resizing = self._size_due = False
+        self._resizing = self._resize_pending = False
         self._tasks: set[asyncio.Task[None]] = set()
         if typed:
             self._typed.put_nowait(typed)
@@ -148,7 +148,7 @@ class _Loan:
         task.add_done_callback(self._tasks.discard)
 
     def _resized(self) -> None:
-        self._size_due = True
+        self._resize_pending = True
         if not self._resizing:
             self._resizing = True
             self._spawn(self._resize(), "handover-resize")
@@ -156,8 +156,8 @@ class _Loan:
     async def _resize(self) -> None:
         """Tells the size as it is, one after the other: of two on their way at once the older might come last."""
         try:
-            while self._size_due:
-                self._size_due = False
+            while self._resize_pending:
+                self._resize_pending = False
                 await self._session.resize(*window(self._sink))
         finally:
             self._resizing = False
@@ -168,8 +168,8 @@ class _Loan:
         except OSError:
             data = b""
         self._typed.put_nowait(data)
-        self._due += len(data)
-        if self._due > _INPUT_LIMIT or not data:
+        self._queued_bytes += len(data)
+        if self._queued_bytes > _INPUT_LIMIT or not data:
             asyncio.get_running_loop().remove_reader(self._source)
 
     async def _input(self) -> bool:
@@ -177,14 +177,14 @@ class _Loan:
         loop = asyncio.get_running_loop()
         while data := await self._typed.get():
             self._last = data[-1:]
-            before, leave, _ = data.partition(LEAVE)
+            before, detach, _ = data.partition(DETACH_KEY)
             if before:
                 await self._session.write(before)
-            if leave:
+            if detach:
                 return True
-            full = self._due > _INPUT_LIMIT
-            self._due -= len(data)
-            if full and self._due <= _INPUT_LIMIT:
+            full = self._queued_bytes > _INPUT_LIMIT
+            self._queued_bytes -= len(data)
+            if full and self._queued_bytes <= _INPUT_LIMIT:
                 loop.add_reader(self._source, self._readable)
         return True  # the terminal is gone: nobody can type any more
 
@@ -213,8 +213,8 @@ class _Loan:
                 return HandoverEnd(problem=str(result))
             if isinstance(result, Exception):
                 raise result
-        left = results[0] is True
-        return HandoverEnd(left=left, typing=not left and self._last not in (b"", *_ENDS))
+        detached = results[0] is True
+        return HandoverEnd(detached=detached, typing=not detached and self._last not in (b"", *_ENDS))
 
 
 async def hand_over(session: ExecSession, *, source: int = 0, sink: int = 1, typed: bytes = b"") -> HandoverEnd:
@@ -224,16 +224,18 @@ async def hand_over(session: ExecSession, *, source: int = 0, sink: int = 1, typ
     The application must have let go of the terminal before (``App.suspend``). The session is not closed.
     """
     with raw(source):
-        return await _Loan(session, source, sink, typed).run()
+        return await _Handover(session, source, sink, typed).run()
 
 
-def drop(source: int = 0) -> None:
+def discard_input(source: int = 0) -> None:
     """Input that was typed and not read is dropped."""
     with contextlib.suppress(termios.error):
         termios.tcflush(source, termios.TCIFLUSH)
 
 
-async def hold(says: str = "", *, source: int = 0, sink: int = 1, any_key: bool = False, typed: bool = False) -> None:
+async def hold(
+    message: str = "", *, source: int = 0, sink: int = 1, any_key: bool = False, typed: bool = False
+) -> None:
     """Says something, and swallows what is typed until somebody means to come back: by the leave key, ``ctrl+c`` or
     ``ctrl+d``, or by ``enter`` with nothing ``typed`` before it. Whoever types into a shell that was lost meant that
     shell, and the keys of the application are commands. With ``any_key`` each comes back. Also returns where the
@@ -258,8 +260,8 @@ async def hold(says: str = "", *, source: int = 0, sink: int = 1, any_key: bool 
                 back.set()
 
     with raw(source):
-        drop(source)
-        os.write(sink, says.encode("utf-8", "replace"))
+        discard_input(source)
+        os.write(sink, message.encode("utf-8", "replace"))
         loop.add_reader(source, readable)
         try:
             await back.wait()

@@ -8,11 +8,11 @@ import os
 import select
 from collections import deque
 
-from tui.terminal.escapes import is_line
+from tui.terminal.escapes import may_be_paste
 
 _CHUNK = 4096
 #: Seconds within which the rest of a paste comes; nobody types that fast, and no held key repeats so soon.
-_REST = 0.02
+_PASTE_GAP = 0.02
 
 
 class Keyboard:
@@ -21,23 +21,23 @@ class Keyboard:
     def __init__(self, descriptor: int = 0) -> None:
         self._descriptor = descriptor
         self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
-        self.kept: deque[str] = deque()
+        self.buffered: deque[str] = deque()
         """Pieces that came before anything could take them."""
 
-    def keep(self) -> None:
+    def buffer_pending(self) -> None:
         """Keeps the input that has come by now as one piece."""
         with contextlib.suppress(OSError, EOFError):
             if text := self.read():
-                self.kept.append(text)
+                self.buffered.append(text)
 
     def read(self) -> str:
         """The input that has come by now, if any. Raises ``OSError`` or ``EOFError`` where the terminal is gone."""
         text = ""
-        while select.select([self._descriptor], [], [], _REST if text else 0)[0]:
+        while select.select([self._descriptor], [], [], _PASTE_GAP if text else 0)[0]:
             data = os.read(self._descriptor, _CHUNK)
             if not data and not text:
                 raise EOFError
             text += self._decode(data)
-            if not data or not is_line(text):
+            if not data or not may_be_paste(text):
                 break
         return text

@@ -18,12 +18,12 @@ from tui.terminal.pen import Pen
 
 _MOVE = re.compile(r"\x1b\[(\d+);(\d+)H")
 #: Styles that are told apart; a screen needs some tens.
-_STYLES = 4096
+_MAX_STYLES = 4096
 #: First column (from 1) and text of what is written in a row, in order.
 Pieces = list[tuple[int, str]]
 
 
-class _Row(Struct):
+class _ScreenRow(Struct):
     pieces: dict[int, str] = {}
     """Text last written at each first column, unless it was written over in part since."""
     cells: Cells = Cells()
@@ -37,9 +37,9 @@ class ScreenMemory:
         """``erases``: see :func:`tui.terminal.pen.erases_in_colour`."""
         self._erases = erases
         self._styles = Styles()
-        self._rows: dict[int, _Row] = {}
-        self._due: dict[int, Pieces] = {}
-        self._cursor = self._cursor_due = ""
+        self._rows: dict[int, _ScreenRow] = {}
+        self._pending: dict[int, Pieces] = {}
+        self._cursor = self._pending_cursor = ""
         self._size = (0, 0)
         self.whole = False
         """Whether the frames noted since the last changes have the whole screen."""
@@ -56,45 +56,45 @@ class ScreenMemory:
     def note(self, frame: str, height: int = 0) -> None:
         """Takes a frame, and drops the unsent pieces that it covers. It has the whole screen if it writes each of
         ``height`` rows in one piece."""
-        words = _MOVE.split(frame)
-        moves = zip(words[1::3], words[2::3], words[3::3], strict=True)
+        fields = _MOVE.split(frame)
+        moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
         pieces = [(int(y), int(x), text) for y, x, rest in moves if (text := rest.rstrip("\n"))]
         if height and [(y, x) for y, x, _ in pieces] == [(y + 1, 1) for y in range(height)]:
             size = (width(pieces[0][2]), height)
             if self._size not in ((0, 0), size):
                 self.forget()  # terminals cut and move their rows when they become smaller
-            self._due, self._size, self.whole = {}, size, True
+            self._pending, self._size, self.whole = {}, size, True
         for y, x, text in pieces:
-            before = self._due.get(y, [])
+            before = self._pending.get(y, [])
             end = x + width(text) if before else 0
-            self._due[y] = [*((at, old) for at, old in before if at < x or at + width(old) > end), (x, text)]
-        self._cursor_due = f"\x1b[{words[-3]};{words[-2]}H" if not words[-1] else ""
+            self._pending[y] = [*((at, old) for at, old in before if at < x or at + width(old) > end), (x, text)]
+        self._pending_cursor = f"\x1b[{fields[-3]};{fields[-2]}H" if not fields[-1] else ""
 
     def changes(self) -> str:
         """Returns what has to be sent of the frames noted; may be nothing. A whole screen of which most rows differ is
         painted anew, which also mends whatever has disturbed the terminal."""
-        if len(self._styles.of) > _STYLES:
+        if len(self._styles.of) > _MAX_STYLES:
             self._styles = Styles()
             self._rows.clear()
-        pen, due, self._due = Pen(self._styles, self._erases), self._due, {}
+        pen, pending, self._pending = Pen(self._styles, self._erases), self._pending, {}
         if self.whole:
             self.whole = False
-            rows = {y: cells for y, pieces in due.items() if (cells := self._joined(pieces)) is not None}
-            kept = [
-                y for y, row in self._rows.items() if rows.get(y) == row.cells or dict(due.get(y, ())) == row.pieces
+            rows = {y: cells for y, pieces in pending.items() if (cells := self._joined(pieces)) is not None}
+            unchanged = [
+                y for y, row in self._rows.items() if rows.get(y) == row.cells or dict(pending.get(y, ())) == row.pieces
             ]
-            if 2 * len(kept) < len(due):
+            if 2 * len(unchanged) < len(pending):
                 self.forget()
                 if self._erases and rows:
                     pen.repaint(rows)
-                    self._rows = {y: _Row(cells=cells) for y, cells in rows.items()}
-                    due = {y: pieces for y, pieces in due.items() if y not in rows}
-        for y, pieces in sorted(due.items()):
+                    self._rows = {y: _ScreenRow(cells=cells) for y, cells in rows.items()}
+                    pending = {y: pieces for y, pieces in pending.items() if y not in rows}
+        for y, pieces in sorted(pending.items()):
             self._write(pen, y, pieces)
         sent = pen.done()
-        if not sent and self._cursor_due == self._cursor:
+        if not sent and self._pending_cursor == self._cursor:
             return ""
-        self._cursor = self._cursor_due
+        self._cursor = self._pending_cursor
         return sent + self._cursor
 
     def _joined(self, pieces: Pieces) -> Cells | None:
@@ -107,7 +107,7 @@ class ScreenMemory:
         return cells
 
     def _write(self, pen: Pen, y: int, pieces: Pieces) -> None:
-        row = self._rows.setdefault(y, _Row())
+        row = self._rows.setdefault(y, _ScreenRow())
         shown = row.cells
 
         def catch_up() -> None:
@@ -120,7 +120,7 @@ class ScreenMemory:
             if (new := self._styles.cells(text)) is None:
                 # The terminal shows what Textual wrote, but where that ends cannot be told, nor what is left behind it.
                 catch_up()
-                pen.write_as_it_is(y, x, text)
+                pen.write_raw(y, x, text)
                 row.pieces, row.cells, shown = {}, Cells(), Cells()
             else:
                 end = x + len(new.text)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from tui.terminal.clipboard import passed_on
+from tui.terminal.clipboard import passthrough
 from tui.text.clean import clean
 
 #: Characters of a text at most.
-_LONGEST = 200
+_MAX_LENGTH = 200
 
 
 def notice(text: str, environ: Mapping[str, str]) -> str:
@@ -16,7 +16,7 @@ def notice(text: str, environ: Mapping[str, str]) -> str:
     notifications ignore it."""
     term = environ.get("TERM", "")
     # Semicolons part fields.
-    text = clean(text)[:_LONGEST].replace(";", ",")
+    text = clean(text)[:_MAX_LENGTH].replace(";", ",")
     if term == "linux":
         return ""
     if term == "xterm-kitty" or "KITTY_WINDOW_ID" in environ:
@@ -26,4 +26,4 @@ def notice(text: str, environ: Mapping[str, str]) -> str:
     else:
         code = f"9;dnet-tui: {text}"
     code = f"\x1b]{code}\a"
-    return passed_on(code, environ) or code
+    return passthrough(code, environ) or code

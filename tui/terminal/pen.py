@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from itertools import groupby
 
 from tui.terminal.cells import GAP, UNKNOWN, Cells, Styles
-from tui.terminal.sgr import blank_style, parts, switch, with_ink_of
+from tui.terminal.sgr import blank_style, parts, switch, with_foreground_of
 
 #: Blanks from which erasing them and moving on is shorter than writing them.
-_ERASED = 10
+_MIN_ERASE = 10
 _RUN = re.compile(r"(.)\1*", re.DOTALL)
 #: One row down: in the same column (IND), and to the first one (NEL).
 _DOWN, _NEXT_LINE = "\x1bD", "\x1bE"
@@ -49,7 +49,7 @@ class Pen:
             self._move(y, x + start)
             blank = text.isspace() and not parts(style)[0]
             (self._use_background if blank else self._use)(style)
-            if blank and self._erases and len(text) >= _ERASED:
+            if blank and self._erases and len(text) >= _MIN_ERASE:
                 self._out.append(f"\x1b[{len(text)}X")
                 if end < len(cells.text):
                     continue
@@ -58,7 +58,7 @@ class Pen:
             self._out.append(text)
             self._at = (y, x + end)
 
-    def write_as_it_is(self, y: int, x: int, text: str) -> None:
+    def write_raw(self, y: int, x: int, text: str) -> None:
         """Writes text with its own styles, of which the width is not known."""
         self._move(y, x)
         self._use("")
@@ -70,26 +70,26 @@ class Pen:
         self._width = max(len(cells.text) for cells in rows.values())
         # A row's ground is the background that most of its blanks have.
         plain = [mark for mark, style in self._styles.of.items() if style == parts(style)[2]] or [self._styles.mark("")]
-        grounds = {y: max(plain, key=cells.marks.count) for y, cells in rows.items()}
-        self._erase(grounds)
+        backgrounds = {y: max(plain, key=cells.marks.count) for y, cells in rows.items()}
+        self._erase(backgrounds)
         stretches: dict[str, list[tuple[int, int, int]]] = defaultdict(list)
         for y, cells in rows.items():
-            for mark, start, end in self._stretches(cells, grounds[y]):
+            for mark, start, end in self._stretches(cells, backgrounds[y]):
                 stretches[mark].append((y, start, end))
         for alike in sorted(stretches.values(), key=len, reverse=True):
             for y, start, end in alike:
                 self.write(y, start + 1, rows[y].part(start, end))
         self._width = 0
 
-    def _erase(self, grounds: Mapping[int, str]) -> None:
+    def _erase(self, backgrounds: Mapping[int, str]) -> None:
         """Erases each row in its background. Its last cell is written: tmux leaves erased cells at the end of a row
         out of its captures."""
-        usual = Counter(grounds.values()).most_common(1)[0][0]
+        usual = Counter(backgrounds.values()).most_common(1)[0][0]
         self._move(1, 1)
         self._use_background(self._styles.of[usual])
         self._out.append("\x1b[J")
         # Adjacent rows of one background. Lines do not wrap, so the cursor stays in the last column.
-        for (ground, _), band in groupby(enumerate(grounds), lambda row: (grounds[row[1]], row[1] - row[0])):
+        for (ground, _), band in groupby(enumerate(backgrounds), lambda row: (backgrounds[row[1]], row[1] - row[0])):
             ys = [y for _, y in band]
             self._use_background(self._styles.of[ground])
             for y in ys if ground != usual else ():
@@ -102,21 +102,21 @@ class Pen:
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
         """Returns mark, start and end of what has to be written into a row that is erased in ``ground``. Words of one
         style with a few blanks between them, as ``up 3 h``, are one stretch."""
-        found: list[tuple[str, int, int]] = []
+        runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):
             mark, (start, end) = run[1], run.span()
             blank = cells.text[start:end].isspace()
             if mark == UNKNOWN or (blank and mark == ground):
                 continue
-            last, began, ended = found[-1] if found else ("", 0, 0)
-            near = start - ended <= GAP and not cells.marks[ended:start].strip(self._styles.blank(mark))
-            if not found:
-                found.append((mark, 0 if near else start, end))
+            last, last_start, last_end = runs[-1] if runs else ("", 0, 0)
+            near = start - last_end <= GAP and not cells.marks[last_end:start].strip(self._styles.blank(mark))
+            if not runs:
+                runs.append((mark, 0 if near else start, end))
             elif near and mark == (self._styles.blank(last) if blank else last):
-                found[-1] = (last, began, end)
+                runs[-1] = (last, last_start, end)
             else:
-                found.append((mark, start, end))
-        return found
+                runs.append((mark, start, end))
+        return runs
 
     def _move(self, y: int, x: int) -> None:
         if self._at == (y, x):
@@ -135,7 +135,7 @@ class Pen:
 
     def _use_background(self, background: str) -> None:
         if blank_style(self._style) != background:
-            self._use(with_ink_of(self._style, background))
+            self._use(with_foreground_of(self._style, background))
 
     def _use(self, style: str) -> None:
         if style != self._style:

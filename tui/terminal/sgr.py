@@ -15,26 +15,26 @@ def parts(style: str) -> Parts:
     """Reads the parameters of a sequence that follows a reset: ``1;38;5;75;48;5;234``."""
     attributes: set[str] = set()
     colours = {"3": "", "4": ""}
-    rest = [word for word in reversed(style.split(";")) if word]
+    rest = [code for code in reversed(style.split(";")) if code]
     while rest:
-        word = rest.pop()
-        if word == "0":
+        code = rest.pop()
+        if code == "0":
             attributes.clear()
             colours = {"3": "", "4": ""}
-        elif word == "22":
+        elif code == "22":
             attributes -= _WEIGHTS
-        elif word in ("38", "48"):
+        elif code in ("38", "48"):
             size = 1 if rest and rest[-1] == "5" else 3
-            taken = [word, *(rest.pop() for _ in range(min(len(rest), size + 1)))]
-            colours[word[0]] = ";".join(taken)
-        elif word in ("39", "49"):
-            colours[word[0]] = ""
-        elif (len(word) == 2 and word[0] in "34") or (len(word) == 2 and word[0] == "9"):
-            colours["3" if word[0] in "39" else "4"] = word
-        elif len(word) == 3 and word.startswith("10"):
-            colours["4"] = word
+            taken = [code, *(rest.pop() for _ in range(min(len(rest), size + 1)))]
+            colours[code[0]] = ";".join(taken)
+        elif code in ("39", "49"):
+            colours[code[0]] = ""
+        elif (len(code) == 2 and code[0] in "34") or (len(code) == 2 and code[0] == "9"):
+            colours["3" if code[0] in "39" else "4"] = code
+        elif len(code) == 3 and code.startswith("10"):
+            colours["4"] = code
         else:
-            attributes.add(word)
+            attributes.add(code)
     return frozenset(attributes), colours["3"], colours["4"]
 
 
@@ -47,18 +47,18 @@ def switch(old: str, new: str) -> str:
     has, new_front, new_back = parts(new)
     if (had, front, back) == (has, new_front, new_back):
         return ""
-    whole = f"\x1b[;{new}m" if new else "\x1b[m"
+    reset = f"\x1b[;{new}m" if new else "\x1b[m"
     if not old:
         return f"\x1b[{new}m"
     if not had - has <= _WEIGHTS:
-        return whole
-    wanted = sorted(has - had) if had <= has else ["22", *sorted(has - (had - _WEIGHTS))]
+        return reset
+    codes = sorted(has - had) if had <= has else ["22", *sorted(has - (had - _WEIGHTS))]
     if new_front != front:
-        wanted.append(new_front or "39")
+        codes.append(new_front or "39")
     if new_back != back:
-        wanted.append(new_back or "49")
-    step = f"\x1b[{';'.join(wanted)}m"
-    return step if len(step) <= len(whole) else whole
+        codes.append(new_back or "49")
+    step = f"\x1b[{';'.join(codes)}m"
+    return step if len(step) <= len(reset) else reset
 
 
 @lru_cache(maxsize=1024)
@@ -68,6 +68,6 @@ def blank_style(style: str) -> str:
     return back if attributes <= {"1", "2", "3"} else style
 
 
-def with_ink_of(pen: str, background: str) -> str:
+def with_foreground_of(pen: str, background: str) -> str:
     """A style with a background and the pen's foreground, which the next word is likely to need."""
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -68,7 +68,7 @@ def clock(when: float | None, now: float, zone: tzinfo | None = None) -> str:
     """``14:32:07`` today, ``Nov 23 14:32`` before, ``2024 Nov 23`` in another year. Local time unless ``zone``."""
     if when is None:
         return ""
-    then, present = _moment(when, zone), _moment(now, zone)
+    then, present = _to_datetime(when, zone), _to_datetime(now, zone)
     if then.date() == present.date():
         return f"{then:%H:%M:%S}"
     if then.year == present.year:
@@ -80,7 +80,7 @@ def clock(when: float | None, now: float, zone: tzinfo | None = None) -> str:
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 
 
-def _moment(when: float, zone: tzinfo | None) -> datetime:
+def _to_datetime(when: float, zone: tzinfo | None) -> datetime:
     try:
         return datetime.fromtimestamp(when, zone).astimezone(zone)
     except (OverflowError, OSError, ValueError):

@@ -20,7 +20,7 @@ class BarItem(Struct, frozen=True):
     """Order of dropping for lack of room: 1 goes first, 0 stays (and is cut at last)."""
 
 
-class Placed(Struct, frozen=True):
+class PlacedItem(Struct, frozen=True):
     """Item with its position."""
 
     item: BarItem
@@ -28,35 +28,35 @@ class Placed(Struct, frozen=True):
     width: int
 
 
-def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -> list[Placed]:
+def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -> list[PlacedItem]:
     """Left items from cell 0, right ones flush right; what does not fit is dropped in order, then the left ones are
     cut, then the right ones."""
     sizes = {id(item): line_width(item.row) for item in (*left, *right)}
-    kept = [*left, *right]
-    for item in sorted((item for item in kept if item.drop), key=lambda item: item.drop):
-        if sum([sizes[id(one)] for one in kept]) <= width:
+    visible = [*left, *right]
+    for item in sorted((item for item in visible if item.drop), key=lambda item: item.drop):
+        if sum([sizes[id(one)] for one in visible]) <= width:
             break
-        kept.remove(item)
-    rights = [item for item in right if item in kept]
+        visible.remove(item)
+    rights = [item for item in right if item in visible]
     start = max(0, width - sum([sizes[id(item)] for item in rights]))
-    out: list[Placed] = []
+    out: list[PlacedItem] = []
     x = 0
     for item in left:
-        if item in kept:
+        if item in visible:
             room = min(sizes[id(item)], start - x)
             if room > 0:
-                out.append(Placed(item, x, room))
+                out.append(PlacedItem(item, x, room))
                 x += room
     x = start
     for item in rights:
         room = min(sizes[id(item)], width - x)
         if room > 0:
-            out.append(Placed(item, x, room))
+            out.append(PlacedItem(item, x, room))
             x += room
     return out
 
 
-def bar_line(items: Sequence[Placed]) -> Line:
+def bar_line(items: Sequence[PlacedItem]) -> Line:
     """The row of placed items."""
     out: list[Span] = []
     at = 0

@@ -17,11 +17,11 @@ NEWLINE = "↵"
 SPACE = "␣"
 TAB = " " * 4
 #: Marks kept on one base character; more would paint over neighbouring rows.
-MARKS = 2
+MAX_MARKS = 2
 
 #: Printable for Python, but drawn at a width that depends on the neighbours or on the terminal: joining Hangul
 #: letters, variation selectors (Mongolian ones as well), regional indicators and skin tones.
-_SHIFTY = (
+_UNSTABLE_WIDTH = (
     (0x034F, 0x034F),
     (0x115F, 0x11FF),
     (0x17B4, 0x17B5),
@@ -51,7 +51,7 @@ def _glyph(code: int) -> str:
         return SPACE
     if category == "Me" or not char.isprintable():
         return REPLACEMENT
-    if any(first <= code <= last for first, last in _SHIFTY):
+    if any(first <= code <= last for first, last in _UNSTABLE_WIDTH):
         return REPLACEMENT
     return char
 
@@ -69,12 +69,12 @@ _TABLE = _Table()
 
 def _bound_marks(text: str) -> str:
     out: list[str] = []
-    marks = MARKS
+    marks = MAX_MARKS
     for char in text:
         if unicodedata.category(char) == "Mn":
             marks += 1
-            if marks > MARKS:
-                if marks == MARKS + 1:
+            if marks > MAX_MARKS:
+                if marks == MAX_MARKS + 1:
                     out.append(REPLACEMENT)
                 continue
         else:

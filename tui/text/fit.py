@@ -46,10 +46,10 @@ def tail(text: str, cells: int) -> str:
     for index in range(len(text) - 1, -1, -1):
         used += get_character_cell_size(text[index])
         if used > cells:
-            kept = text[index + 1 :]
-            while kept and get_character_cell_size(kept[0]) == 0:
-                kept = kept[1:]
-            return kept
+            rest = text[index + 1 :]
+            while rest and get_character_cell_size(rest[0]) == 0:
+                rest = rest[1:]
+            return rest
     return text
 
 
@@ -149,11 +149,11 @@ def cut_line(row: Line, cells: int, cut: Cut = "r") -> Line:
     front, back = shorter[:mark], shorter[mark + 1 :]
     if not shorter or whole[: len(front)] != front or not whole.endswith(back):
         return ((shorter, spans[-1][1]),)
-    kept = _slice(spans, 0, len(front))
-    behind = _slice(spans, len(whole) - len(back), len(whole))
-    gone = _slice(spans, len(front), len(front) + 1)
-    dots: Span = (ELLIPSIS, gone[0][1] if gone else "")
-    return (*kept, dots, *behind)
+    prefix = _slice(spans, 0, len(front))
+    suffix = _slice(spans, len(whole) - len(back), len(whole))
+    removed = _slice(spans, len(front), len(front) + 1)
+    dots: Span = (ELLIPSIS, removed[0][1] if removed else "")
+    return (*prefix, dots, *suffix)
 
 
 def without_head(row: Line, cells: int) -> Line:
@@ -166,8 +166,8 @@ def without_head(row: Line, cells: int) -> Line:
             cells -= size
             continue
         if cells:
-            kept = tail(text, size - cells)
-            text = " " * (size - cells - width(kept)) + kept
+            rest = tail(text, size - cells)
+            text = " " * (size - cells - width(rest)) + rest
             cells = 0
         out.append((text, style))
     return tuple(out)

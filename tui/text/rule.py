@@ -11,23 +11,23 @@ from tui.text.span import Line, Span
 def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joints: Mapping[int, str]) -> Line:
     """The whole row: two cells of line, the texts with a blank on either side, line between. The left text is cut
     before the right one, the right one goes if both leave no room."""
-    char, own = ("━", "warn" if warn else "accent") if active else ("─", "warn" if warn else "line")
-    words = "strong bold" if active else "muted"
-    first = tuple([(text, style or words) for text, style in left])
+    char, rule_style = ("━", "warn" if warn else "accent") if active else ("─", "warn" if warn else "line")
+    title_style = "strong bold" if active else "muted"
+    first = tuple([(text, style or title_style) for text, style in left])
     second = tuple([(text, style or "muted") for text, style in right])
     room = width - 4
     if second and line_width(second) + 2 + 8 > room:
         second = ()
     tail = line_width(second) + 2 if second else 0
     first = cut_line(first, max(0, room - tail - 2)) if first else ()
-    out: list[Span] = [(char * min(2, width), own)]
+    out: list[Span] = [(char * min(2, width), rule_style)]
     if first:
         out += [(" ", ""), *first, (" ", "")]
     used = line_width(out) + (tail + 2 if second else 0)
     fill = max(0, width - used)
-    out.append((char * fill, own))
+    out.append((char * fill, rule_style))
     if second:
-        out += [(" ", ""), *second, (" ", ""), (char * 2, own)]
+        out += [(" ", ""), *second, (" ", ""), (char * 2, rule_style)]
     return _joined(tuple(out), joints, "warn" if warn and not active else "line") if joints else tuple(out)
 
 
@@ -35,15 +35,15 @@ def _joined(row: Line, joints: Mapping[int, str], style: str) -> Line:
     """Puts joints onto the line, never onto text."""
     out: list[Span] = []
     at = 0
-    for text, own in row:
-        spots = [x for x in sorted(joints) if at <= x < at + len(text)] if text.strip("━─") == "" and text else []
+    for text, span_style in row:
+        columns = [x for x in sorted(joints) if at <= x < at + len(text)] if text.strip("━─") == "" and text else []
         start = 0
-        for x in spots:
+        for x in columns:
             if x - at > start:
-                out.append((text[start : x - at], own))
+                out.append((text[start : x - at], span_style))
             out.append((joints[x], style))
             start = x - at + 1
         if start < len(text):
-            out.append((text[start:], own))
-        at += line_width(((text, own),))
+            out.append((text[start:], span_style))
+        at += line_width(((text, span_style),))
     return tuple(out)

@@ -42,20 +42,20 @@ def find(lines: Sequence[Line], needle: str, limit: int = 10_000) -> list[Match]
 HIT, CURRENT = "accent underline", "accent reverse"
 
 
-def marked(line: Line, spots: Sequence[tuple[int, int, str]]) -> Line:
+def marked(line: Line, ranges: Sequence[tuple[int, int, str]]) -> Line:
     """``line`` with the characters of each spot ``(start, end, style)`` in another style; spots are in order and do
     not overlap."""
     out: list[Span] = []
     at = 0
-    todo = list(spots)
-    for part, own in line:
+    todo = list(ranges)
+    for part, span_style in line:
         text = clean(part)
         done = 0
         while todo and todo[0][0] < at + len(text):
             start, end, style = todo[0]
             first, last = max(start - at, done), min(end - at, len(text))
             if first > done:
-                out.append((text[done:first], own))
+                out.append((text[done:first], span_style))
             if last > first:
                 out.append((text[first:last], style))
             done = max(done, last)
@@ -63,6 +63,6 @@ def marked(line: Line, spots: Sequence[tuple[int, int, str]]) -> Line:
                 break
             todo.pop(0)
         if done < len(text):
-            out.append((text[done:], own))
+            out.append((text[done:], span_style))
         at += len(text)
     return tuple(out)

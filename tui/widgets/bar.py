@@ -8,12 +8,12 @@ from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
-from tui.text.bar import BarItem, Placed, bar_line, place_items
+from tui.text.bar import BarItem, PlacedItem, bar_line, place_items
+from tui.widgets.cached import CachedWidget
 from tui.widgets.paint import painter_of
-from tui.widgets.picture import Picture
 
 
-class Bar(Picture):
+class Bar(CachedWidget):
     """Left items from cell 0, right items flush right; nothing is added between items."""
 
     DEFAULT_CSS = "Bar { width: 1fr; height: 1; }"
@@ -30,19 +30,19 @@ class Bar(Picture):
         self._base = base
         self._left: tuple[BarItem, ...] = ()
         self._right: tuple[BarItem, ...] = ()
-        self._placed: list[Placed] = []
+        self._placed: list[PlacedItem] = []
         self._placed_for = -1
 
     def show(self, left: Sequence[BarItem], right: Sequence[BarItem] = (), *, base: str | None = None) -> None:
         """Sets all; ``base`` is the style below (``"on_prodbar"``). Nothing is drawn again if nothing changed."""
-        wanted = (tuple(left), tuple(right), self._base if base is None else base)
-        if wanted != (self._left, self._right, self._base):
-            self._left, self._right, self._base = wanted
+        new_state = (tuple(left), tuple(right), self._base if base is None else base)
+        if new_state != (self._left, self._right, self._base):
+            self._left, self._right, self._base = new_state
             self._placed_for = -1
             self.refresh()
 
     @property
-    def placed(self) -> Sequence[Placed]:
+    def placed(self) -> Sequence[PlacedItem]:
         """The items that are shown, with their cells."""
         if self._placed_for != self.size.width:
             self._placed = place_items(self._left, self._right, self.size.width)

@@ -16,7 +16,7 @@ from tui.widgets.paint import painter_of
 from tui.widgets.scrolling import Scrolled, page
 
 #: Cells per step sideways.
-SIDE = 8
+HORIZONTAL_STEP = 8
 
 
 class LinesView(Scrolled, can_focus=True):
@@ -103,8 +103,8 @@ class LinesView(Scrolled, can_focus=True):
             self._scroll.top = 0 if step == "home" else len(self._lines)
         elif step in ("left", "right"):
             widest = max((line_width(line) for line in self._lines), default=0)
-            most = max(0, widest - self.text_width)
-            self._left = max(0, min(most, self._left + (SIDE if step == "right" else -SIDE)))
+            max_left = max(0, widest - self.text_width)
+            self._left = max(0, min(max_left, self._left + (HORIZONTAL_STEP if step == "right" else -HORIZONTAL_STEP)))
         else:
             raise LookupError(step)
         self._sync()
@@ -118,8 +118,8 @@ class LinesView(Scrolled, can_focus=True):
         """Marks all places of ``needle`` (case matters only if it has a capital); scrolls to the first from the
         top of the view; answers how many there are. Empty ends the search. The same again (the text may be another)
         stays at its place and does not scroll."""
-        again = needle == self._needle
-        at = self._matches[self._current] if again and 0 <= self._current < len(self._matches) else None
+        repeated = needle == self._needle
+        at = self._matches[self._current] if repeated and 0 <= self._current < len(self._matches) else None
         self._needle = needle
         self._matches = find(self._lines, needle)
         if at in self._matches:
@@ -129,7 +129,7 @@ class LinesView(Scrolled, can_focus=True):
         self._current = next((index for index, match in enumerate(self._matches) if match.row >= self._scroll.top), -1)
         if self._current < 0 and self._matches:
             self._current = 0
-        if again:
+        if repeated:
             self._sync()
         else:
             self._to_match()
@@ -160,18 +160,18 @@ class LinesView(Scrolled, can_focus=True):
 
     def _compose_screen(self) -> list[Line]:
         scroll = self._scroll
-        seen = range(scroll.top, min(scroll.top + scroll.height, len(self._lines)))
-        spots: dict[int, list[tuple[int, int, str]]] = {}
+        visible = range(scroll.top, min(scroll.top + scroll.height, len(self._lines)))
+        highlights: dict[int, list[tuple[int, int, str]]] = {}
         for index, match in enumerate(self._matches):
-            if match.row in seen:
+            if match.row in visible:
                 style = CURRENT if index == self._current else HIT
-                spots.setdefault(match.row, []).append((match.start, match.end, style))
+                highlights.setdefault(match.row, []).append((match.start, match.end, style))
         out: list[Line] = []
-        for row in seen:
+        for row in visible:
             line = self._lines[row]
             if self._stale:
                 line = restyle(line, "muted")
-            out.append(marked(line, spots[row]) if row in spots else line)
+            out.append(marked(line, highlights[row]) if row in highlights else line)
         return out
 
     def _sync(self) -> None:

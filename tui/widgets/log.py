@@ -8,7 +8,7 @@ from textual.message import Message
 from textual.strip import Strip
 
 from tui.logs.buffer import LogBuffer
-from tui.logs.render import LogLook, rows
+from tui.logs.render import LogDisplayOptions, rows
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
 from tui.widgets.scrolling import Scrolled, page
@@ -29,7 +29,7 @@ class LogView(Scrolled, can_focus=True):
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
         self.buffer = LogBuffer()
-        self.look = LogLook()
+        self.look = LogDisplayOptions()
         self.follow = True
         self.typing = False
         """Whether what is searched for is still being typed."""
@@ -121,10 +121,10 @@ class LogView(Scrolled, can_focus=True):
         self.update()
 
     def _is_at_end(self, position: int) -> bool:
-        seen = -self._sub
+        row_count = -self._sub
         for later in range(position, len(self.buffer)):
-            seen += len(self._entry_rows(later))
-            if seen > self.size.height:
+            row_count += len(self._entry_rows(later))
+            if row_count > self.size.height:
                 return False
         return True
 
@@ -161,7 +161,7 @@ class LogView(Scrolled, can_focus=True):
         """Marks all hits of a regular expression; does not scroll."""
         now = self.buffer.search
         if text != now.text or (now.typing and not self.typing):
-            self.buffer.look_for(text, typing=self.typing)
+            self.buffer.set_search(text, typing=self.typing)
             self._hit = None
             if not text and self.buffer.only_hits:
                 self.buffer.show(only_hits=False)

@@ -6,12 +6,12 @@ from rich.segment import Segment
 from textual.strip import Strip
 from textual.widget import Widget
 
-from tui.look.tokens import Choice, Palette, palette
+from tui.look.tokens import ColorMode, Palette, palette
 from tui.text.exact import exact_line
 from tui.text.span import Line, Span
 
 #: Strips kept, of about 4 kB each: some screens full, at 200x60 with their cursor variants.
-_KEEP = 384
+_CACHE_SIZE = 384
 
 
 class Painter:
@@ -30,14 +30,14 @@ class Painter:
         back for the same row, so callers may compare by identity. ``edge`` takes the last cells (a scroll bar)."""
         key = (row, width, base, edge)
         strips = self._strips
-        found = strips.get(key)
-        if found is None:
-            if len(strips) >= _KEEP:
+        cached = strips.get(key)
+        if cached is None:
+            if len(strips) >= _CACHE_SIZE:
                 # Dicts keep their order: the older half goes. Cheaper than moving an entry on every hit.
-                for old in list(strips)[: _KEEP // 2]:
+                for old in list(strips)[: _CACHE_SIZE // 2]:
                     del strips[old]
-            found = strips[key] = self._paint(row, width, base, edge)
-        return found
+            cached = strips[key] = self._paint(row, width, base, edge)
+        return cached
 
     def blank(self, width: int, base: str = "") -> Strip:
         """An empty row."""
@@ -55,9 +55,9 @@ _DEFAULT: list[Painter] = []
 
 def painter_of(widget: Widget) -> Painter:
     """The painter of the widget's app, or a dark truecolor one where the app has none."""
-    found = getattr(widget.app, "painter", None)
-    if isinstance(found, Painter):
-        return found
+    painter = getattr(widget.app, "painter", None)
+    if isinstance(painter, Painter):
+        return painter
     if not _DEFAULT:
-        _DEFAULT.append(Painter(palette(Choice())))
+        _DEFAULT.append(Painter(palette(ColorMode())))
     return _DEFAULT[0]

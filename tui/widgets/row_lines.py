@@ -18,7 +18,7 @@ class RowLines:
         self._tops: list[int] | None = None
         self._above: dict[int, int] = {}
 
-    def lay(self, count: int, above: dict[int, int], sizes: list[int] | None, below: int = 0) -> None:
+    def layout(self, count: int, above: dict[int, int], sizes: list[int] | None, below: int = 0) -> None:
         """``count`` rows; ``above`` has the lines of headings by row index; ``sizes`` the rows' own lines, ``None``
         if all have one. ``below`` lines stand behind the last row."""
         self.count = count

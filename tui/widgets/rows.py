@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.fit import fit, head, line_width, width, wrap_line
 from tui.text.span import Line, Span, restyle
 
@@ -26,7 +26,7 @@ OPENED = 4
 #: Panes narrower than this use a column's ``narrow`` width.
 NARROW = 100
 #: A column whose content is cut in the middle or at the start (names, images) takes spare cells, and gives them.
-LEAST = 8
+MIN_WIDTH = 8
 
 
 class Slot(NamedTuple):
@@ -49,7 +49,7 @@ def place_columns(spec: TableSpec[Any], cells: int, wide: bool, first: str = "")
     def size(column: Column[Any]) -> int:
         if narrow and column.narrow is not None:
             return column.narrow
-        return column.width or max(LEAST, len(column.title))
+        return column.width or max(MIN_WIDTH, len(column.title))
 
     def needed() -> int:
         return sum(size(column) for column in shown) + GAP * (len(shown) - 1)
@@ -83,16 +83,16 @@ def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> li
         sizes[rest[0]] += spare
         return sizes
     if rest:
-        given = min(-spare, max(0, sizes[rest[0]] - LEAST))
-        sizes[rest[0]] -= given
-        spare += given
+        reclaimed = min(-spare, max(0, sizes[rest[0]] - MIN_WIDTH))
+        sizes[rest[0]] -= reclaimed
+        spare += reclaimed
     first = list(sizes)
     while spare and soft:
         for index in tuple(soft):
             step = 1 if spare > 0 else -1
             if spare == 0:
                 break
-            if sizes[index] + step > first[index] * 2 or sizes[index] + step < min(LEAST, first[index]):
+            if sizes[index] + step > first[index] * 2 or sizes[index] + step < min(MIN_WIDTH, first[index]):
                 soft.remove(index)
                 continue
             sizes[index] += step
@@ -122,31 +122,33 @@ class RenderedRow(Struct, frozen=True, dict=True):
     under: tuple[Line, ...]
 
     @cached_property
-    def usual(self) -> Line:
+    def plain_line(self) -> Line:
         """Its first line where it has neither cursor nor mark, and nothing has just changed."""
         return first_line(self, (" ", ""), (" ", ""), "", "", frozenset())
 
 
-def opens(spec: TableSpec[Any], cells: int) -> bool:
+def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
     """True where only the row under the cursor has lines below it."""
-    return spec.opened is not None and cells < NARROW
+    return spec.expanded is not None and cells < NARROW
 
 
 def under_room(spec: TableSpec[Any], slots: Sequence[Slot], cells: int) -> tuple[int, int]:
     """Start and width of lines below a row: from the second column (behind a wide first one from
     a little way in) to the right margin."""
-    x = OPENED if opens(spec, cells) else min(slots[1].x, INDENT) if len(slots) > 1 else LEFT + GAP
+    x = OPENED if expands_on_cursor(spec, cells) else min(slots[1].x, INDENT) if len(slots) > 1 else LEFT + GAP
     return x, max(1, cells - x - RIGHT)
 
 
-def under_lines(spec: TableSpec[Any], row: Any, moment: Moment, slots: Sequence[Slot], cells: int) -> tuple[Line, ...]:
+def under_lines(
+    spec: TableSpec[Any], row: Any, ctx: RenderContext, slots: Sequence[Slot], cells: int
+) -> tuple[Line, ...]:
     """Lines below a row; one that is too long is wrapped, never cut."""
-    said = spec.opened if opens(spec, cells) else spec.under
-    if said is None:
+    render_under = spec.expanded if expands_on_cursor(spec, cells) else spec.under
+    if render_under is None:
         return ()
     room = under_room(spec, slots, cells)[1]
     out: list[Line] = []
-    for line in said(row, moment, room):
+    for line in render_under(row, ctx, room):
         if line_width(line) > room:
             out.extend(wrap_line(line, room))
         else:
@@ -154,39 +156,39 @@ def under_lines(spec: TableSpec[Any], row: Any, moment: Moment, slots: Sequence[
     return tuple(out)
 
 
-def lines_wanted(spec: TableSpec[Any], rows: Iterable[Any], moment: Moment, cells: int) -> int:
+def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
     """Lines that rows take at a width; where only the row under the cursor is open as many as with the longest one,
     so that nothing below the list moves with the cursor."""
     slots = place_columns(spec, cells, False)
-    below = [len(under_lines(spec, row, moment, slots, cells)) for row in rows]
-    return len(below) + (max(below, default=0) if opens(spec, cells) else sum(below))
+    below = [len(under_lines(spec, row, ctx, slots, cells)) for row in rows]
+    return len(below) + (max(below, default=0) if expands_on_cursor(spec, cells) else sum(below))
 
 
 def render(
     spec: TableSpec[Any],
     row: Any,
-    moment: Moment,
+    ctx: RenderContext,
     slots: Sequence[Slot],
     cells: int,
     measured: RenderedRow | None = None,
 ) -> RenderedRow:
     """Renders a row from its spec. ``measured`` is the row before new figures came, which are in columns of a group."""
-    style = spec.style(row, moment) if spec.style is not None else ""
+    style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
     for column, _, size in slots:
         if measured is not None and not column.group:
             out.append(measured.cells[len(out)])
             continue
-        said = column.cell(row, moment)
+        value = column.cell(row, ctx)
         line: Line
-        if isinstance(said, str):
-            line = ((fit(said, size, column.align, column.cut), ""),)
+        if isinstance(value, str):
+            line = ((fit(value, size, column.align, column.cut), ""),)
         else:
-            line = fit(said, size, column.align, column.cut)
+            line = fit(value, size, column.align, column.cut)
         out.append(restyle(line, style) if style else line)
     if measured is not None:
         return RenderedRow(tuple(out), measured.under)
-    under = under_lines(spec, row, moment, slots, cells)
+    under = under_lines(spec, row, ctx, slots, cells)
     if style:
         under = tuple([restyle(line, style) for line in under])
     return RenderedRow(tuple(out), under)
@@ -206,7 +208,7 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
     return frozenset(out)
 
 
-def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, loud: str, which: frozenset[int]) -> Line:
+def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
     """A row's first line whole: cursor bar, mark, cells. ``name`` is the style of the first column's text (empty:
     its own), ``loud`` the attribute of the cells ``which`` that changed a moment ago."""
     out: list[Span] = [bar, mark]
@@ -215,8 +217,8 @@ def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, loud: str, 
             out.append(_GAP)
         if index == 0 and name:
             cell = restyle(cell, name)
-        if index in which:
-            cell = tuple([(text, f"{style} {loud}") for text, style in cell])
+        if index in changed:
+            cell = tuple([(text, f"{style} {highlight}") for text, style in cell])
         out.extend(cell)
     return tuple(out)
 

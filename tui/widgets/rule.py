@@ -10,8 +10,8 @@ from textual.strip import Strip
 
 from tui.text.rule import rule_line
 from tui.text.span import Line
+from tui.widgets.cached import CachedWidget
 from tui.widgets.paint import painter_of
-from tui.widgets.picture import Picture
 
 
 class _Title(Struct, frozen=True):
@@ -22,7 +22,7 @@ class _Title(Struct, frozen=True):
     joints: tuple[tuple[int, str], ...] = ()
 
 
-class TitleRule(Picture):
+class TitleRule(CachedWidget):
     """``━━ Services  /web ━━━━━ 13 of 14   by name ━━``: heavy and in the accent while its pane has the focus.
 
     ``joints`` puts a character on a column (``{104: "┬"}``), in ``line``.
@@ -80,7 +80,7 @@ class TitleRule(Picture):
         self.post_message(self.Clicked(self))
 
 
-class VLine(Picture):
+class VLine(CachedWidget):
     """Column of ``│`` in ``line``. ``joints`` are rows (from its top) with ``┤``, ``├``, ``┬`` …"""
 
     DEFAULT_CSS = "VLine { width: 1; height: 1fr; }"

@@ -27,9 +27,9 @@ class Scroll:
         if lines <= height or height <= 0:
             return range(0)
         size = max(1, height * height // lines)
-        most = lines - height
-        at = round((height - size) * min(self.top, most) / most)
-        if 0 < self.top < most and height - size > 1:
+        max_top = lines - height
+        at = round((height - size) * min(self.top, max_top) / max_top)
+        if 0 < self.top < max_top and height - size > 1:
             # The ends of the bar mean the ends of the list.
             at = min(max(at, 1), height - size - 1)
         return range(at, at + size)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from textual import events
 
-from tui.widgets.picture import Picture
+from tui.widgets.cached import CachedWidget
 from tui.widgets.scroll import Scroll
 
 #: Lines per turn of the wheel.
@@ -35,7 +35,7 @@ def page(step: str, height: int) -> int | None:
     return None
 
 
-class Scrolled(Picture):
+class Scrolled(CachedWidget):
     """A widget with a window over lines and a scroll bar of one cell at its right edge, drawn only when needed."""
 
     BAR_TOP = 0

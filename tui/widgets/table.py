@@ -15,10 +15,10 @@ from textual.timer import Timer
 
 from backends.model import Changes, Key, Kind
 from tui.frame.layout import WIDE
+from tui.locations import Location
 from tui.look.tokens import Depth
-from tui.places import Place
 from tui.tables.model import Delta, Predicate
-from tui.tables.spec import Moment, TableSpec
+from tui.tables.spec import RenderContext, TableSpec
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
 from tui.widgets.rows import Slot
@@ -28,14 +28,14 @@ from tui.widgets.table_layout import Painted, TableLayout, TableLook
 #: Seconds after a key during which rows keep their places.
 HOLD = 2.0
 #: Share of the time that sorting by new figures may take: that of 10,000 rows is felt.
-SHARE = 0.04
+SORT_TIME_SHARE = 0.04
 #: Seconds for which a row that got the cursor by itself is no target of a key.
-STILL = 0.5
+JUMP_GUARD = 0.5
 
 
-def _listed(moment: Moment | None, kinds: frozenset[Kind]) -> bool:
+def _listed(ctx: RenderContext | None, kinds: frozenset[Kind]) -> bool:
     """True once all of these were listed."""
-    return moment is not None and all(kind in moment.snapshot.listed for kind in kinds)
+    return ctx is not None and all(kind in ctx.snapshot.listed for kind in kinds)
 
 
 class ResourceTable(Scrolled, can_focus=True):
@@ -70,18 +70,23 @@ class ResourceTable(Scrolled, can_focus=True):
         """``shown``, ``total`` or the marks changed: the title is old."""
 
     def __init__(
-        self, spec: TableSpec[Any], place: Place, *, clock: Callable[[], float] = time.monotonic, id: str | None = None
+        self,
+        spec: TableSpec[Any],
+        location: Location,
+        *,
+        clock: Callable[[], float] = time.monotonic,
+        id: str | None = None,
     ) -> None:
         super().__init__(id=id)
         self._clock = clock
         self._look = TableLook()
-        self._explain: Callable[[Iterable[Any], Moment], str] = lambda rows, moment: ""
+        self._explain: Callable[[Iterable[Any], RenderContext], str] = lambda rows, ctx: ""
         """Values that a filter could have named, for a list in which nothing matches."""
         self._connecting: bool | None = None
         self._wide: bool | None = None
         self._screen: list[Painted] = []
         self._last_key = float("-inf")
-        self._sorts = float("-inf")
+        self._next_sort_at = float("-inf")
         """When the whole list may be sorted again."""
         self._jumped = float("-inf")
         """When the cursor of a list that nobody touched went to another first row."""
@@ -89,32 +94,32 @@ class ResourceTable(Scrolled, can_focus=True):
         """Width, height and wide columns that the table was laid out for."""
         self._posted: tuple[Key | None, int, int, int] = (None, 0, 0, 0)
         """Cursor, shown, total and marks as the last messages had them."""
-        self._quiet_timer: Timer | None = None
+        self._highlight_timer: Timer | None = None
         self._settle_timer: Timer | None = None
-        self._take(TableLayout(spec, place))
+        self._set_layout(TableLayout(spec, location))
 
-    def _take(self, table: TableLayout) -> None:
+    def _set_layout(self, table: TableLayout) -> None:
         self._table = table
         self._scroll = table.scroll
 
     # Rows
 
-    def show(self, spec: TableSpec[Any], place: Place, moment: Moment) -> None:
+    def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
         """Another list in the same widget: sort, faults and cursor are taken from ``place``; marks and filter are
         forgotten."""
         old = self._table
-        self._take(TableLayout(spec, place))
+        self._set_layout(TableLayout(spec, location))
         self._table.rendered = old.rendered
         self._table.resize(old.width, old.height, self.wide)
         self._look = replace(self._look, notice=(), filter_text="")
-        self._last_key = self._sorts = self._jumped = float("-inf")
-        self.update(moment)
+        self._last_key = self._next_sort_at = self._jumped = float("-inf")
+        self.update(ctx)
 
-    def update(self, moment: Moment, changes: Changes | None = None) -> None:
+    def update(self, ctx: RenderContext, changes: Changes | None = None) -> None:
         """The new state; ``changes`` ``None`` projects all rows anew, else only those it touches."""
         model = self._table.model
         hold = self._clock() - self._last_key < HOLD
-        self._apply(lambda: model.set(moment, hold) if changes is None else model.update(moment, changes, hold))
+        self._apply(lambda: model.set(ctx, hold) if changes is None else model.update(ctx, changes, hold))
         if not model.settled and self._settle_timer is None:
             self._settle()
 
@@ -123,11 +128,11 @@ class ResourceTable(Scrolled, can_focus=True):
         if self._table.tick(now):
             self._sync()
 
-    def measure(self, moment: Moment, again: bool) -> None:
+    def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
         """New figures of CPU, memory, network and disk: draws the visible rows again. ``again`` also sorts and
         filters, where that rests on them: once no key came for a while, and a ``SHARE`` of the time at most."""
-        self._table.tick(moment.now, moment)
-        if again or self._table.first:
+        self._table.tick(ctx.now, ctx)
+        if resort or self._table.first:
             model = self._table.model
             model.settled = False
             if self._settle_timer is None:
@@ -140,7 +145,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self,
         predicate: Predicate | None,
         text: str = "",
-        explain: Callable[[Iterable[Any], Moment], str] = lambda rows, moment: "",
+        explain: Callable[[Iterable[Any], RenderContext], str] = lambda rows, ctx: "",
         *,
         within: Predicate | None = None,
     ) -> None:
@@ -148,19 +153,19 @@ class ResourceTable(Scrolled, can_focus=True):
         ``explain`` names values that would match a row. ``within`` see ``TableModel.filter_by``."""
         self._explain = explain
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
-        self._apply(lambda: Delta(moved=self._table.model.filter_by(predicate, within)), chosen=True)
+        self._apply(lambda: Delta(moved=self._table.model.filter_by(predicate, within)), by_user=True)
 
     def faults_only(self, on: bool) -> None:
         """Shows only rows with a fault, or all."""
         if on != self._table.model.faults:
-            self._apply(lambda: Delta(moved=self._table.model.faults_only(on)), chosen=True)
+            self._apply(lambda: Delta(moved=self._table.model.faults_only(on)), by_user=True)
 
     def set_state(self, *, notice: Sequence[Line] = (), stale: bool = False, connecting: bool | None = None) -> None:
         """``notice`` stands in place of rows (why nothing can be shown), ``stale`` draws all muted, ``connecting``
         grey bars for rows that are still to come (``None``: while a kind that the list needs was never listed)."""
-        wanted = replace(self._look, notice=tuple(notice), stale=stale)
-        if (wanted, connecting) != (self._look, self._connecting):
-            self._look, self._connecting = wanted, connecting
+        new_look = replace(self._look, notice=tuple(notice), stale=stale)
+        if (new_look, connecting) != (self._look, self._connecting):
+            self._look, self._connecting = new_look, connecting
             self._sync()
 
     @property
@@ -244,7 +249,7 @@ class ResourceTable(Scrolled, can_focus=True):
         """The object that the cursor is on, was on until it went, or goes to when it comes; none where it stays on the
         first row, whatever that is."""
         table = self._table
-        return None if table.spec.follows and not table.moved_by_hand else table.model.place_of_cursor
+        return None if table.spec.follows and not table.moved_by_user else table.model.cursor_to_restore
 
     @property
     def marks(self) -> frozenset[Key]:
@@ -260,22 +265,22 @@ class ResourceTable(Scrolled, can_focus=True):
     def targets(self) -> tuple[Key, ...]:
         """The marked objects that are shown, in their order, else the one under the cursor: none where that went by
         itself, or came there a moment ago."""
-        if not self.marks and self._clock() - self._jumped < STILL:
+        if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
         return self._table.model.targets()
 
     @property
-    def nothing(self) -> str:
+    def no_targets_reason(self) -> str:
         """Why there are no targets, as a sentence part."""
         model = self._table.model
         if model.marks:
             return f"what is marked is hidden ({len(model.marks)})"
-        if model.unmarked:
+        if model.marks_lost:
             return "what was marked is gone; mark again, or move the cursor"
-        return self.no_row if model.cursor is None else "the rows moved just now; press it again"
+        return self.no_row_reason if model.cursor is None else "the rows moved just now; press it again"
 
     @property
-    def no_row(self) -> str:
+    def no_row_reason(self) -> str:
         """Why no row is under the cursor, as a sentence part."""
         gone = self._table.model.lost is not None
         return f"{self._table.lost}; move the cursor first" if gone else "no row is under the cursor"
@@ -316,7 +321,7 @@ class ResourceTable(Scrolled, can_focus=True):
         """The cursor was moved by hand."""
         self._jumped = float("-inf")
         self._last_key = self._clock()
-        self._table.moved_by_hand = True
+        self._table.moved_by_user = True
         self._table.reveal()
         self._sync()
 
@@ -329,11 +334,11 @@ class ResourceTable(Scrolled, can_focus=True):
         """Sorts; the same column again turns round. ``""`` is the list's own order. Columns that do not sort raise
         ``LookupError``."""
         model = self._table.model
-        turn = (column == model.sort and not model.reverse) if reverse is None else reverse
-        self._apply(lambda: Delta(moved=model.sort_by(column, turn)), chosen=True)
+        is_reversed = (column == model.sort and not model.reverse) if reverse is None else reverse
+        self._apply(lambda: Delta(moved=model.sort_by(column, is_reversed)), by_user=True)
         self._table.reveal()
         self._sync()
-        self.post_message(self.Sorted(column, turn))
+        self.post_message(self.Sorted(column, is_reversed))
 
     def mark(self) -> None:
         """Marks or unmarks the row under the cursor and goes one down."""
@@ -354,7 +359,7 @@ class ResourceTable(Scrolled, can_focus=True):
     def clear_marks(self) -> None:
         """Takes all marks away."""
         self._table.model.marks.clear()
-        self._table.model.unmarked = False
+        self._table.model.marks_lost = False
         self._sync()
 
     def on_click(self, event: events.Click) -> None:
@@ -376,21 +381,21 @@ class ResourceTable(Scrolled, can_focus=True):
 
     # Changing
 
-    def _apply(self, change: Callable[[], Delta], *, chosen: bool = False) -> None:
+    def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
         """Changes the model; the cursor's row keeps its line of the screen where that can be. ``chosen``: somebody
         wants other rows or another order, and the cursor stays on its object."""
         table = self._table
         anchor, model = table.anchor(), table.model
         cursor, first = model.cursor, model.order[0] if model.order else None
-        stays = not chosen and (table.spec.follows or not _listed(model.moment, table.spec.needs))
-        stays = stays and not table.moved_by_hand and model.wanted is None and cursor == first
+        stays = not by_user and (table.spec.follows or not _listed(model.ctx, table.spec.needs))
+        stays = stays and not table.moved_by_user and model.pending_cursor is None and cursor == first
         delta = change()
         if stays and model.order:
             model.move_to(model.order[0])
             if cursor not in (None, model.cursor):
                 self._jumped = self._clock()
         table.changed(delta, anchor)
-        if chosen or model.cursor != cursor:
+        if by_user or model.cursor != cursor:
             table.reveal()
         self._sync()
 
@@ -398,20 +403,20 @@ class ResourceTable(Scrolled, can_focus=True):
         """Rows that were held in their places go where they sort, once no key came for a while, and no more often than
         ``SHARE`` allows."""
         self._settle_timer = None
-        began = self._clock()
-        wait = max(self._last_key + HOLD, self._sorts) - began
+        started = self._clock()
+        wait = max(self._last_key + HOLD, self._next_sort_at) - started
         if wait > 0:
             self._settle_timer = self.set_timer(wait, self._settle)
             return
         self._apply(lambda: Delta(moved=self._table.model.settle()))
         now = self._clock()
-        self._sorts = now + (now - began) / SHARE
+        self._next_sort_at = now + (now - started) / SORT_TIME_SHARE
 
     def _line_count(self) -> int:
         return self._table.row_lines.lines
 
     def _scrolled(self) -> None:
-        self._table.moved_by_hand = True
+        self._table.moved_by_user = True
         self._sync()
 
     # Drawing
@@ -423,30 +428,30 @@ class ResourceTable(Scrolled, can_focus=True):
         old, bars = self._screen, self._thumb
         self._compose_screen(now)
         self.refresh_rows(old, self._screen, (bars, self._thumb), top=1)
-        due = table.quiet(now)
-        if due is not None and self._quiet_timer is None and self.is_running:
-            self._quiet_timer = self.set_timer(max(0.05, due - now), self._quieten)
+        due = table.expire_highlights(now)
+        if due is not None and self._highlight_timer is None and self.is_running:
+            self._highlight_timer = self.set_timer(max(0.05, due - now), self._on_highlight_timer)
         self._post_changes()
 
     def _compose_screen(self, now: float) -> None:
         """All lines as they should be."""
         table = self._table
-        model, moment = table.model, table.model.moment
-        connecting = not _listed(moment, table.spec.needs) if self._connecting is None else self._connecting
+        model, ctx = table.model, table.model.ctx
+        connecting = not _listed(ctx, table.spec.needs) if self._connecting is None else self._connecting
         unmatched = self._look.filter_text and model.rows and not model.order
         look = replace(
             self._look,
-            hint=self._explain(model.rows.values(), moment) if unmatched and moment is not None else "",
+            hint=self._explain(model.rows.values(), ctx) if unmatched and ctx is not None else "",
             focused=self.has_focus,
             connecting=connecting,
-            loud="underline" if painter_of(self).palette.choice.depth is Depth.MONO else "bold",
+            highlight="underline" if painter_of(self).palette.choice.depth is Depth.MONO else "bold",
         )
         self._screen = table.screen(look, now)
         bar = model.order and not look.notice
         self._thumb = table.scroll.thumb(table.row_lines.lines) if bar else range(0)
 
-    def _quieten(self) -> None:
-        self._quiet_timer = None
+    def _on_highlight_timer(self) -> None:
+        self._highlight_timer = None
         self._sync()
 
     def _post_changes(self) -> None:

@@ -10,9 +10,9 @@ from msgspec import Struct
 
 from backends.model import Key
 from tui.actions.objects import name_of
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.model import Delta, TableModel
-from tui.tables.spec import Moment, TableSpec
+from tui.tables.spec import RenderContext, TableSpec
 from tui.text.fit import cut_line, line_width, wrap_line
 from tui.text.span import Line, Span, plain, restyle
 from tui.widgets import rows
@@ -23,11 +23,11 @@ from tui.widgets.scroll import Scroll
 Painted = tuple[Line, str]
 
 #: Seconds a changed cell stays loud.
-LOUD = 1.0
+HIGHLIGHT_SECONDS = 1.0
 #: Seconds after which a row with nothing that moves is looked at again, at most.
-SLOWEST = 15.0
+MAX_TICK_INTERVAL = 15.0
 #: Minimum width for a blank line above headings, where rows have several lines.
-AIRY = 100
+SPACED_HEADINGS_WIDTH = 100
 
 _NO_SPAN: Span = (" ", "")
 _NO_CELLS: frozenset[int] = frozenset()
@@ -46,22 +46,22 @@ class TableLook(Struct, frozen=True):
     filter_text: str = ""
     hint: str = ""
     """Values that the filter could have named, where nothing matches."""
-    loud: str = "bold"
+    highlight: str = "bold"
     """Attribute of cells that changed a moment ago."""
 
 
 class TableLayout:
     """List on ``width`` × ``height`` cells: a head, the rows, pinned lines at the foot."""
 
-    def __init__(self, spec: TableSpec[Any], place: Place) -> None:
+    def __init__(self, spec: TableSpec[Any], location: Location) -> None:
         self.spec = spec
-        self.model: TableModel[Any] = TableModel(spec, place)
+        self.model: TableModel[Any] = TableModel(spec, location)
         self.row_lines = RowLines()
         self.scroll = Scroll()
         self.slots: tuple[rows.Slot, ...] = ()
         self.width = self.height = 0
         self.rendered = 0
-        self.moved_by_hand = False
+        self.moved_by_user = False
         """Whether the cursor was ever moved: an untouched list stays at its start."""
         self._wide = False
         self.first = ""
@@ -71,7 +71,7 @@ class TableLayout:
         self._blocks: dict[Key, rows.RenderedRow] = {}
         self._before: dict[Key, rows.RenderedRow] = {}
         self._under: dict[Key, int] = {}
-        self._loud: dict[Key, tuple[frozenset[int], float]] = {}
+        self._highlights: dict[Key, tuple[frozenset[int], float]] = {}
         self._pace: dict[Key, tuple[float, float]] = {}
         self._headings: dict[int, tuple[Line, ...]] = {}
         self._foot: tuple[Line, ...] = ()
@@ -89,14 +89,14 @@ class TableLayout:
             self._under.clear()
             self.slots = rows.place_columns(self.spec, width, wide, self.first)
         self.width, self.height, self._wide = width, height, wide
-        self.relay(self.anchor())
+        self.relayout(self.anchor())
         self.reveal()
 
     def anchor(self) -> tuple[Key | None, int]:
         """Row that keeps its position on screen: the cursor's if visible, or the one above where that went; else
         the first row that is. A list that is sorted by a figure stays at its start: nobody is busy out of sight."""
         model, scroll = self.model, self.scroll
-        if scroll.top == 0 and (self.first or not self.moved_by_hand or (model.lost is not None and not model.lost[1])):
+        if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):
             return None, 0
         index = model.index(model.cursor) if model.lost is None else model.lost[1] - 1
         if index >= 0 and index < self.row_lines.count:
@@ -128,20 +128,20 @@ class TableLayout:
                     self._before[key] = block
                 self._pace.pop(key, None)
         if delta.everything or delta.moved or self._taller(delta):
-            self.relay(anchor)
+            self.relayout(anchor)
             if self.first and not self.scroll.top:
                 self.reveal()
         else:
             self._pin_foot()
 
-    def relay(self, anchor: tuple[Key | None, int]) -> None:
+    def relayout(self, anchor: tuple[Key | None, int]) -> None:
         """Counts lines anew and keeps the anchor on its line of the screen as far as that goes."""
         model, spec = self.model, self.spec
         self._pin_foot()
-        air = self.width >= AIRY and spec.under is not None
-        self._headings = {at: rows.heading_lines(text, air and at > 0) for at, text in model.headings()}
+        spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.under is not None
+        self._headings = {at: rows.heading_lines(text, spaced and at > 0) for at, text in model.headings()}
         self._end = ()
-        gone = self._gone()
+        gone = self._placeholder_lines()
         if gone and model.lost is not None:
             at = model.lost[1]
             if at < len(model.order):
@@ -149,16 +149,16 @@ class TableLayout:
             else:
                 self._end = gone
         above = {at: len(lines) for at, lines in self._headings.items()}
-        self.row_lines.lay(len(model.order), above, self._sizes(), len(self._end))
+        self.row_lines.layout(len(model.order), above, self._sizes(), len(self._end))
         key, line = anchor
         index = model.index(key)
         if index >= 0:
             self.scroll.top = self.row_lines.top(index) - line
-        elif not self.moved_by_hand and key is None:
+        elif not self.moved_by_user and key is None:
             self.scroll.top = 0
         self.scroll.clamp(self.row_lines.lines)
 
-    def _gone(self) -> tuple[Line, ...]:
+    def _placeholder_lines(self) -> tuple[Line, ...]:
         """The line that stands where the row under the cursor was until it went."""
         lost = self.model.lost
         if lost is None:
@@ -169,58 +169,58 @@ class TableLayout:
         name = plain(block.cells[at]).strip() if block is not None and at < len(block.cells) else ""
         if name or not self.lost:
             # A row that a filter hides is still there.
-            became = "is not among these any more" if lost[0] in self.model.rows else "is gone"
-            self.lost = f"{name or 'its row'} {became}"
+            fate = "is not among these any more" if lost[0] in self.model.rows else "is gone"
+            self.lost = f"{name or 'its row'} {fate}"
         return ((("▌", "muted"), (" ", ""), (self.lost, "muted")),) if self.model.order else ()
 
     def _taller(self, delta: Delta) -> bool:
         """True if a changed row has another number of lines."""
         if self.spec.under is None:
             return False
-        known = self._under
-        before = {key: known.pop(key, None) for key in delta.rows}
+        line_counts = self._under
+        before = {key: line_counts.pop(key, None) for key in delta.rows}
         return any(self._count_under(key) != before[key] for key in before if self.model.shows(key))
 
     def _count_under(self, key: Key) -> int:
-        moment = self.model.moment
-        assert moment is not None
-        lines = rows.under_lines(self.spec, self.model.rows[key], moment, self.slots, self.width)
+        ctx = self.model.ctx
+        assert ctx is not None
+        lines = rows.under_lines(self.spec, self.model.rows[key], ctx, self.slots, self.width)
         under = self._under[key] = len(lines)
         return under
 
     def _is_open(self, key: Key) -> bool:
         """True if the lines below a row are shown."""
-        return key == self.model.cursor or not rows.opens(self.spec, self.width)
+        return key == self.model.cursor or not rows.expands_on_cursor(self.spec, self.width)
 
     def _sizes(self) -> list[int] | None:
         """Number of lines of each row; ``None`` if one each."""
         if self.spec.under is None:
             return None
-        known, order = self._under, self.model.order
+        line_counts, order = self._under, self.model.order
         for key in order:
-            if key not in known:
+            if key not in line_counts:
                 self._count_under(key)
         self._opened = self.model.cursor
-        return [1 + (known[key] if self._is_open(key) else 0) for key in order]
+        return [1 + (line_counts[key] if self._is_open(key) else 0) for key in order]
 
     def _pin_foot(self) -> None:
-        moment, foot = self.model.moment, self.spec.footer
+        ctx, foot = self.model.ctx, self.spec.footer
         room = max(1, self.width - rows.LEFT - rows.RIGHT)
-        lines = foot(moment, self.model.place, room) if foot is not None and moment is not None else ()
+        lines = foot(ctx, self.model.location, room) if foot is not None and ctx is not None else ()
         pinned = [(("  ", ""), *cut_line(line, room)) for line in lines]
         # An empty list keeps room for its message only.
-        most = max(0, self.height // 3, 0 if self.model.order else self.height - _MESSAGE)
-        if 0 < most < len(pinned):
+        max_lines = max(0, self.height // 3, 0 if self.model.order else self.height - _MESSAGE)
+        if 0 < max_lines < len(pinned):
             # Nothing is left out unsaid.
-            pinned[most - 1 :] = [(("  ", ""), (f"and {len(pinned) - most + 1} more", "muted"))]
-        self._foot = tuple(pinned[:most])
+            pinned[max_lines - 1 :] = [(("  ", ""), (f"and {len(pinned) - max_lines + 1} more", "muted"))]
+        self._foot = tuple(pinned[:max_lines])
         self.scroll.height = max(0, self.height - 1 - len(self._foot))
 
     def reveal(self) -> None:
         """Scrolls as little as possible so that the cursor's row is seen whole, with the heading above it."""
-        other = self._opened != self.model.cursor and rows.opens(self.spec, self.width)
+        other = self._opened != self.model.cursor and rows.expands_on_cursor(self.spec, self.width)
         if other or (self.lost and self.model.lost is None):
-            self.relay(self.anchor())
+            self.relayout(self.anchor())
         index = self.model.index(self.model.cursor)
         if 0 <= index < self.row_lines.count:
             self.scroll.reveal(self.row_lines.start(index), self.row_lines.end(index))
@@ -250,30 +250,30 @@ class TableLayout:
             block = self._render(key)
             before = self._before.get(key)
             if before is not None:
-                which = rows.changed_cells(before, block)
-                if which:
-                    old = self._loud.get(key)
+                changed = rows.changed_cells(before, block)
+                if changed:
+                    old = self._highlights.get(key)
                     if old is not None and old[1] > clock:
-                        which |= old[0]
-                    self._loud[key] = (which, clock + LOUD)
+                        changed |= old[0]
+                    self._highlights[key] = (changed, clock + HIGHLIGHT_SECONDS)
         return block
 
     def _render(self, key: Key, measured: rows.RenderedRow | None = None) -> rows.RenderedRow:
-        moment = self.model.moment
-        assert moment is not None
+        ctx = self.model.ctx
+        assert ctx is not None
         self.rendered += 1
-        block = rows.render(self.spec, self.model.rows[key], moment, self.slots, self.width, measured)
+        block = rows.render(self.spec, self.model.rows[key], ctx, self.slots, self.width, measured)
         self._blocks[key] = block
         return block
 
-    def tick(self, now: float, measured: Moment | None = None) -> bool:
+    def tick(self, now: float, measured: RenderContext | None = None) -> bool:
         """Looks at visible rows again for what time changes, each at its own pace; answers whether any differs.
         ``measured`` is a state with new figures, for which all are looked at."""
         model = self.model
-        if model.moment is None:
+        if model.ctx is None:
             return False
         anchor = self.anchor()
-        model.moment = measured or replace(model.moment, now=now)
+        model.ctx = measured or replace(model.ctx, now=now)
         differs = taller = False
         for index in self.visible():
             key = model.order[index]
@@ -284,7 +284,7 @@ class TableLayout:
             new = self._render(key, old if measured is not None else None)
             if new == old:
                 self._blocks[key] = old
-                step = min(step * 2, SLOWEST)
+                step = min(step * 2, MAX_TICK_INTERVAL)
             else:
                 differs, step = True, 1.0
                 if len(new.under) != len(old.under):
@@ -294,16 +294,16 @@ class TableLayout:
                 continue
             self._pace[key] = (now + step, step)
         if taller:
-            self.relay(anchor)
+            self.relayout(anchor)
         else:
             self._pin_foot()
         return differs or taller
 
-    def quiet(self, clock: float) -> float | None:
+    def expire_highlights(self, clock: float) -> float | None:
         """Forgets cells whose second is over; answers when the next one is."""
-        for key in [key for key, (_, until) in self._loud.items() if until <= clock]:
-            del self._loud[key]
-        return min((until for _, until in self._loud.values()), default=None)
+        for key in [key for key, (_, until) in self._highlights.items() if until <= clock]:
+            del self._highlights[key]
+        return min((until for _, until in self._highlights.values()), default=None)
 
     def screen(self, view: TableLook, clock: float) -> list[Painted]:
         """All lines from the head to the foot. Rows that were rendered before are not rendered again."""
@@ -350,11 +350,16 @@ class TableLayout:
                 bar = ("▌", "accent" if view.focused else "muted")
                 name = "strong bold" if view.focused else ""
             mark = ("◆", "accent") if key in model.marks else _NO_SPAN
-            loud = self._loud.get(key)
-            which = loud[0] if loud is not None and loud[1] > clock else _NO_CELLS
+            highlight = self._highlights.get(key)
+            changed = highlight[0] if highlight is not None and highlight[1] > clock else _NO_CELLS
             lines: list[Painted] = [(line, "") for line in self._headings.get(index, ())]
-            usual = not current and mark is _NO_SPAN and not which
-            lines.append((block.usual if usual else rows.first_line(block, bar, mark, name, view.loud, which), base))
+            is_plain = not current and mark is _NO_SPAN and not changed
+            lines.append(
+                (
+                    block.plain_line if is_plain else rows.first_line(block, bar, mark, name, view.highlight, changed),
+                    base,
+                )
+            )
             for line in block.under if self._is_open(key) else ():
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
@@ -362,12 +367,12 @@ class TableLayout:
 
     def _empty(self, view: TableLook) -> list[Painted]:
         """Why there are no rows, in the middle."""
-        here, moment = self.spec.empty_here, self.model.moment
-        title, hint = (here(moment) if here is not None and moment is not None else None) or self.spec.empty
+        empty_message, ctx = self.spec.empty_override, self.model.ctx
+        title, hint = (empty_message(ctx) if empty_message is not None and ctx is not None else None) or self.spec.empty
         hidden = len(self.model.rows)
-        others = getattr(moment.snapshot, self.spec.id, ()) if moment is not None else ()
-        if self.model.place.scope and others and not hidden and moment is not None:
-            title = f"No {self.spec.title.lower()} of {name_of(moment.snapshot, self.model.place.scope[-1])}."
+        others = getattr(ctx.snapshot, self.spec.id, ()) if ctx is not None else ()
+        if self.model.location.scope and others and not hidden and ctx is not None:
+            title = f"No {self.spec.title.lower()} of {name_of(ctx.snapshot, self.model.location.scope[-1])}."
             hint = "esc goes back."
         if hidden:
             what = f"{hidden:,} {'is' if hidden == 1 else 'are'} hidden"

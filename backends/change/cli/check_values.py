@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from backends.change.cli.environment import newer
 from backends.change.cli.flag_error import BadValue
 from backends.change.cli.flags import FlagTable, OptionSet
-from backends.change.cli.surroundings import newer
 from backends.change.diagnostic import Diagnostic, error, warning
 
 #: Linux capabilities (``capabilities(7)``, up to kernel 6.12) without their prefix.
@@ -48,8 +48,8 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
     for flag in ("cap-add", "cap-drop"):
         for name in map(capability, options.values(flag)):
             if name not in ("ALL", "RESET") and name.removeprefix("CAP_") not in CAPABILITIES:
-                sentence = f'unknown capability: "{name}": the engine would accept it and reject every task.'
-                yield error(sentence, flag, "such as NET_ADMIN, SYS_TIME or ALL")
+                message = f'unknown capability: "{name}": the engine would accept it and reject every task.'
+                yield error(message, flag, "such as NET_ADMIN, SYS_TIME or ALL")
     signal = options.text("stop-signal")
     if signal and signal.upper().removeprefix("SIG") not in SIGNALS and not _SIGNAL.match(signal):
         yield error(f"Invalid signal: {signal}", "stop-signal", "such as SIGTERM, SIGINT or 9")
@@ -57,28 +57,30 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
         for text in options.values(flag):
             name, _, value = text.partition("=")
             if not SYSCTLS.match(name):
-                sentence = f"sysctl '{name}' is not namespaced: tasks may not start."
-                yield warning(sentence, flag, "net.…, fs.mqueue.… or one of kernel.msg… and kernel.shm…")
+                message = f"sysctl '{name}' is not namespaced: tasks may not start."
+                yield warning(message, flag, "net.…, fs.mqueue.… or one of kernel.msg… and kernel.shm…")
             elif not value:
                 yield error(f"sysctl '{name}' has no value.", flag, f"{name}=1")
 
 
-def too_new(what: str, since: str, api_version: str, flag: str, instead: str = "leave it out") -> Iterator[Diagnostic]:
+def check_api_version(
+    feature: str, since: str, api_version: str, flag: str, instead: str = "leave it out"
+) -> Iterator[Diagnostic]:
     """The CLI's words for what the engine's API version does not have."""
     if newer(since, api_version):
-        sentence = f'"{what}" requires API version {since}, but the Docker daemon API version is {api_version}'
-        yield error(sentence, flag, f"{instead}, or use a newer engine")
+        message = f'"{feature}" requires API version {since}, but the Docker daemon API version is {api_version}'
+        yield error(message, flag, f"{instead}, or use a newer engine")
 
 
 def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
     """Flags that are newer than the engine and that the CLI sends all the same."""
     for name in options:
         for since in (table[name].since, table[name].real_since):
-            yield from too_new(f"--{name}", since, api_version, name)
+            yield from check_api_version(f"--{name}", since, api_version, name)
     mode = options.text("mode")
     if mode.endswith("-job"):
         # An older engine would run a job as a service.
-        yield from too_new(f"--mode {mode}", "1.41", api_version, "mode", "choose another one")
+        yield from check_api_version(f"--mode {mode}", "1.41", api_version, "mode", "choose another one")
 
 
 def _choices(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
@@ -93,7 +95,7 @@ def _choices(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
 
 
 #: Durations that the engine wants to be zero or more.
-_SPANS = (
+_DURATION_FLAGS = (
     *("update-delay", "update-monitor", "rollback-delay", "rollback-monitor"),
     *("restart-delay", "restart-window", "stop-grace-period"),
 )
@@ -111,24 +113,24 @@ def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
         if name in ("limit-memory", "reserve-memory") and 0 < value < 4 * _MIB:
             yield error(f"invalid memory value {value:.0f}: Must be at least 4MiB", name, "4m or more, or 0 for none")
         elif name in ("limit-cpu", "reserve-cpu") and (value < 0 or 0 < value < 1e6):
-            sentence = f"invalid cpu value {value / 1e9:g}: Must be at least 0.001"
-            yield error(sentence, name, "0.001 or more, or 0 for none")
+            message = f"invalid cpu value {value / 1e9:g}: Must be at least 0.001"
+            yield error(message, name, "0.001 or more, or 0 for none")
         elif name == "oom-score-adj" and not -1000 <= value <= 1000:
-            sentence = f"Invalid value {value:.0f}, range for oom score adj is [-1000, 1000]"
-            yield error(sentence, name, "-1000 to 1000")
+            message = f"Invalid value {value:.0f}, range for oom score adj is [-1000, 1000]"
+            yield error(message, name, "-1000 to 1000")
         elif name.endswith("-max-failure-ratio") and not 0 <= value <= 1:
             yield error(f"{plain} must be between 0 and 1", name, "such as 0.25")
         elif name == "health-retries" and value < 0:
             yield error("Retries in healthcheck cannot be negative", name, "0 to inherit, or more")
         elif name.startswith("health-") and name != "health-retries" and 0 < value < 1e6:
             yield error(f"{plain} cannot be less than 1ms", name, "1ms or more, or 0 to inherit")
-        elif name in _SPANS and value < 0:
+        elif name in _DURATION_FLAGS and value < 0:
             yield error(f"{plain} cannot be negative", name, "0s or more")
         elif name == "limit-pids" and value < 0:
             yield error("PidsLimit cannot be negative", name, "0 for none, or more")
         elif name == "replicas" and value > 10_000:
             yield warning(f"{value:.0f} replicas are more than a swarm usually bears.", name, "start with fewer")
     for what in ("memory", "cpu"):
-        most, least = values.get(f"limit-{what}"), values.get(f"reserve-{what}")
-        if most and least and least > most:
+        limit, reservation = values.get(f"limit-{what}"), values.get(f"reserve-{what}")
+        if limit and reservation and reservation > limit:
             yield warning(f"More {what} is reserved than the limit allows.", f"reserve-{what}", "at most the limit")

@@ -24,7 +24,7 @@ ANONYMOUS = "e30="
 #: Answer of a helper without credentials for a registry (docker/docker-credential-helpers).
 _NOT_FOUND = "credentials not found"
 #: Seconds; a helper may ask the user in a window of its own.
-_LIMIT = 60.0
+_HELPER_TIMEOUT = 60.0
 _FLAG = "with-registry-auth"
 
 
@@ -34,20 +34,20 @@ def registry_auth(image: str) -> str:
     ``BadCommand`` for credentials that cannot be read."""
     registry = registry_of(image)
     server = _HUB if registry == "docker.io" else registry
-    found, problem = _of_environment(server)
-    if not found:
+    credentials, problem = _from_environment(server)
+    if not credentials:
         config = docker_config.load(os.environ, Path(folders.home()))
         helper = config.helpers.get(server, config.store)
-        found = _of_helper(helper, server) if helper else _of_file(config, server)
-    if not found and problem is not None:
+        credentials = _from_helper(helper, server) if helper else _from_file(config, server)
+    if not credentials and problem is not None:
         raise problem
-    if not found:
+    if not credentials:
         return ANONYMOUS
-    sent = {"serveraddress": server, **found}
-    return base64.urlsafe_b64encode(json.dumps(sent, separators=(",", ":")).encode()).decode()
+    payload = {"serveraddress": server, **credentials}
+    return base64.urlsafe_b64encode(json.dumps(payload, separators=(",", ":")).encode()).decode()
 
 
-def _of_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None]:
+def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None]:
     """Credentials in ``DOCKER_AUTH_CONFIG`` (docker 28.3), which go before all others, and the error in it."""
     text = os.environ.get("DOCKER_AUTH_CONFIG", "")
     try:
@@ -56,52 +56,54 @@ def _of_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None]:
             return {}, None
         return docker_config.credentials(str(docker_config.fields(auths[server]).get("auth", ""))), None
     except ValueError as error:
-        wanted = '{"auths":{"REGISTRY":{"auth":"…"}}}, with the base64 of user:password'
-        return {}, refuse(f"DOCKER_AUTH_CONFIG cannot be read: {error}.", _FLAG, wanted)
+        expected = '{"auths":{"REGISTRY":{"auth":"…"}}}, with the base64 of user:password'
+        return {}, refuse(f"DOCKER_AUTH_CONFIG cannot be read: {error}.", _FLAG, expected)
 
 
-def _of_file(config: docker_config.DockerConfig, server: str) -> Mapping[str, str]:
+def _from_file(config: docker_config.DockerConfig, server: str) -> Mapping[str, str]:
     """Credentials in ``auths``, whose keys may be URLs, as old versions of docker wrote them."""
     named = server if server in config.auths else next((key for key in config.auths if _host(key) == server), "")
-    found = config.auths.get(named, {})
-    if "damaged" in found:
+    entry = config.auths.get(named, {})
+    if "damaged" in entry:
         raise refuse(
             f"The credentials for {named} in {config.path} cannot be read.", _FLAG, command_line("docker login", named)
         )
-    return {**found, "serveraddress": named} if named else {}
+    return {**entry, "serveraddress": named} if named else {}
 
 
 def _host(key: str) -> str:
     return key.partition("://")[2].partition("/")[0] if "://" in key else key.partition("/")[0]
 
 
-def _of_helper(name: str, server: str) -> Mapping[str, str]:
+def _from_helper(name: str, server: str) -> Mapping[str, str]:
     program = f"docker-credential-{name}"
     try:
-        done = subprocess.run([program, "get"], input=server.encode(), capture_output=True, timeout=_LIMIT, check=False)
+        done = subprocess.run(
+            [program, "get"], input=server.encode(), capture_output=True, timeout=_HELPER_TIMEOUT, check=False
+        )
     except FileNotFoundError:
-        raise _helpless(program, server, "is not installed") from None
+        raise _helper_error(program, server, "is not installed") from None
     except (OSError, subprocess.TimeoutExpired) as error:
-        reason = getattr(error, "strerror", "") or f"did not answer within {_LIMIT:g} s"
-        raise _helpless(program, server, f"cannot be used: {reason}") from error
-    said = (done.stdout.strip() or done.stderr.strip()).decode("utf-8", "replace")
+        reason = getattr(error, "strerror", "") or f"did not answer within {_HELPER_TIMEOUT:g} s"
+        raise _helper_error(program, server, f"cannot be used: {reason}") from error
+    output = (done.stdout.strip() or done.stderr.strip()).decode("utf-8", "replace")
     if done.returncode:
-        if _NOT_FOUND in said.lower():
+        if _NOT_FOUND in output.lower():
             return {}
-        raise _helpless(program, server, f"failed: {said or f'exit code {done.returncode}'}")
+        raise _helper_error(program, server, f"failed: {output or f'exit code {done.returncode}'}")
     try:
-        answer = docker_config.fields(docker_config.value(done.stdout))
+        response = docker_config.fields(docker_config.value(done.stdout))
     except ValueError as error:
-        raise _helpless(program, server, "returned something other than credentials") from error
-    user, secret = str(answer.get("username", "")), str(answer.get("secret", ""))
+        raise _helper_error(program, server, "returned something other than credentials") from error
+    user, secret = str(response.get("username", "")), str(response.get("secret", ""))
     if not secret:
         return {}
     return {"identitytoken": secret} if user == "<token>" else {"username": user, "password": secret}
 
 
-def _helpless(program: str, server: str, what: str) -> BadCommand:
+def _helper_error(program: str, server: str, problem: str) -> BadCommand:
     return refuse(
-        f"{program}, which keeps the credentials for {server}, {what}.",
+        f"{program}, which keeps the credentials for {server}, {problem}.",
         _FLAG,
         "install it, or correct credsStore and credHelpers in docker's config.json",
     )

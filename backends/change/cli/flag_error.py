@@ -12,7 +12,7 @@ from backends.state.wording import listing
 
 
 @dataclass(frozen=True, slots=True)
-class FilePlace:
+class FilePosition:
     """A place in a file that a command reads."""
 
     path: str
@@ -30,7 +30,7 @@ class FilePlace:
 class FlagError:
     """An error in one sentence, at its place in a line or its field in a form."""
 
-    sentence: str
+    message: str
     """The docker CLI's own words where it has some."""
     flag: str = ""
     """Name of the flag without dashes, or of the argument in capitals (``IMAGE``); empty for the line itself."""
@@ -39,7 +39,7 @@ class FlagError:
     end: int = -1
     instead: str = ""
     """Advice as a sentence part: ``such as 10s, 1m30s or 2h``."""
-    file: FilePlace | None = None
+    file: FilePosition | None = None
     """Its place in a file that the command names."""
 
     def at(self, start: int, end: int) -> FlagError:
@@ -68,17 +68,17 @@ class BadCommand(Exception):
     """A command that cannot be sent; carries its ``FlagError`` values to where they are returned."""
 
     def __init__(self, *errors: FlagError) -> None:
-        super().__init__(errors[0].sentence if errors else "")
+        super().__init__(errors[0].message if errors else "")
         self.errors = errors
 
 
-def refuse(sentence: str, flag: str = "", instead: str = "") -> BadCommand:
+def refuse(message: str, flag: str = "", instead: str = "") -> BadCommand:
     """The exception for one error."""
-    return BadCommand(FlagError(sentence, flag, instead=instead))
+    return BadCommand(FlagError(message, flag, instead=instead))
 
 
-def meant(name: str, known: Iterable[str]) -> str:
+def did_you_mean(name: str, candidates: Iterable[str]) -> str:
     """``did you mean web?``, or the names that there are; a sentence part, empty where there is none."""
-    names = sorted(set(known))
+    names = sorted(set(candidates))
     near = get_close_matches(name, names, n=1, cutoff=0.6)
     return f"did you mean {near[0]}?" if near else listing(names, 6)

@@ -105,7 +105,7 @@ class Flag:
         return self.type.name == "bool"
 
     @property
-    def spelled(self) -> str:
+    def display_name(self) -> str:
         """Its name in the CLI's messages: ``-p, --publish``."""
         return f"-{self.short}, --{self.name}" if self.short else f"--{self.name}"
 
@@ -154,10 +154,10 @@ class OptionSet:
     items: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
     @classmethod
-    def of(cls, table: FlagTable, given: Mapping[str, Iterable[str]]) -> OptionSet:
+    def of(cls, table: FlagTable, values_by_flag: Mapping[str, Iterable[str]]) -> OptionSet:
         """Puts values into the table's order and keeps the last one of flags that take one. Raises ``KeyError``
         for a name that the table has not."""
-        texts = {table[name].name: tuple(values) for name, values in given.items()}
+        texts = {table[name].name: tuple(values) for name, values in values_by_flag.items()}
         flags = (flag for flag in table.values() if texts.get(flag.name))
         return cls(tuple((f.name, texts[f.name] if f.repeatable else texts[f.name][-1:]) for f in flags))
 

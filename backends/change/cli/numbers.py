@@ -22,7 +22,7 @@ _BASES = {"x": 16, "b": 2, "o": 8, "d": 10}
 #: Numbers with a fraction that Python reads as Go does. A larger power is out of range, and not worked out.
 _FRACTION = re.compile(r"[+-]?[0-9_]*\.?[0-9_]*(?:[eE][+-]?[0-9_]{1,5})?")
 _HEX_FRACTION = re.compile(r"[+-]?0[xX](?:_?[0-9a-fA-F])*\.?(?:_?[0-9a-fA-F])*(?P<power>[pP][+-]?[0-9]{1,5})?")
-_SPAN = re.compile(r"(?P<number>[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?P<unit>[^.0-9]*)")
+_DURATION_PART = re.compile(r"(?P<number>[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?P<unit>[^.0-9]*)")
 _UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
 _ESCAPES = {"\n": "\\n", "\t": "\\t", "\r": "\\r", "\a": "\\a", "\b": "\\b", "\f": "\\f", "\v": "\\v"}
 _SIZES = {"k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50}
@@ -31,15 +31,15 @@ _SIZES = {"k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50}
 def quoted(text: str) -> str:
     """A text as Go's ``%q`` writes it, for the CLI's messages."""
     escaped = text.replace("\\", "\\\\").replace('"', '\\"')
-    return f'"{plainly(escaped)}"'
+    return f'"{escape_unprintable(escaped)}"'
 
 
-def plainly(text: str) -> str:
+def escape_unprintable(text: str) -> str:
     """Characters that cannot be seen, or that turn what stands beside them, as Go's escapes."""
-    return text if text.isprintable() else "".join(map(_seen, text))
+    return text if text.isprintable() else "".join(map(_escape, text))
 
 
-def _seen(character: str) -> str:
+def _escape(character: str) -> str:
     if character.isprintable():
         return character
     code = ord(character)
@@ -87,14 +87,14 @@ def _signed(text: str, based: bool) -> int | None:
     return -value if value is not None and text.startswith("-") else value
 
 
-def _fraction(text: str, *, powered: bool) -> Fraction | None:
+def _fraction(text: str, *, needs_exponent: bool) -> Fraction | None:
     """The exact number of a text with digits behind the point; a hexadecimal one has a power where it is ``powered``.
     ``None`` for other text, and for ``Inf`` and ``NaN``, which no flag can send."""
     hexadecimal = _HEX_FRACTION.fullmatch(text)
     with suppress(ValueError, OverflowError):
         if _FRACTION.fullmatch(text):
             return Fraction(text)
-        if hexadecimal and (hexadecimal["power"] or not powered):
+        if hexadecimal and (hexadecimal["power"] or not needs_exponent):
             return Fraction(float.fromhex(text.replace("_", "")))
     return None
 
@@ -115,12 +115,12 @@ def parse_float32(text: str) -> float:
 
 
 def _float(text: str) -> float:
-    number = _fraction(text, powered=True)
+    number = _fraction(text, needs_exponent=True)
     if number is None:
-        unsaid = text.lstrip("+-").lower() in ("inf", "infinity", "nan")
+        non_finite = text.lstrip("+-").lower() in ("inf", "infinity", "nan")
         raise BadValue(
             f"{text} is no number that can be sent"
-            if unsaid
+            if non_finite
             else f"strconv.ParseFloat: parsing {quoted(text)}: invalid syntax"
         )
     try:
@@ -137,12 +137,12 @@ def show_float(value: float) -> str:
 def parse_duration(text: str) -> int:
     """``time.ParseDuration``: ``1m30s`` in nanoseconds."""
     bad = BadValue(f"time: invalid duration {quoted(text)}")
-    begin = 1 if text[:1] in ("+", "-") else 0
-    if text[begin:] == "0":
+    start = 1 if text[:1] in ("+", "-") else 0
+    if text[start:] == "0":
         return 0
-    at, total = begin, 0
+    at, total = start, 0
     while at < len(text):
-        part = _SPAN.match(text, at)
+        part = _DURATION_PART.match(text, at)
         if part is None:
             raise bad
         if not part["unit"]:
@@ -153,8 +153,8 @@ def parse_duration(text: str) -> int:
             raise bad
         total += int(Fraction(part["number"].rstrip(".")) * _UNITS[part["unit"]])
         at = part.end()
-    least = text.startswith("-") and total == 1 << 63
-    if at == begin or (total >= 1 << 63 and not least):
+    is_min_int64 = text.startswith("-") and total == 1 << 63
+    if at == start or (total >= 1 << 63 and not is_min_int64):
         raise bad
     return -total if text.startswith("-") else total
 
@@ -181,10 +181,10 @@ def show_duration(nanoseconds: int) -> str:
 
 def parse_size(text: str) -> int:
     """``units.RAMInBytes``: ``512m``, ``1.5GiB`` in bytes."""
-    places = [i for i, c in enumerate(text) if c in "01234567890. "]
-    if not places:
+    positions = [i for i, c in enumerate(text) if c in "01234567890. "]
+    if not positions:
         raise BadValue(f"invalid size: '{text}'")
-    last = places[-1]
+    last = positions[-1]
     number, suffix = (text[:last] if text[last] == " " else text[: last + 1]), text[last + 1 :].lower()
     size = _float(number)
     if size < 0:
@@ -209,10 +209,10 @@ def show_size(size: int) -> str:
 
 def parse_cpus(text: str) -> int:
     """``opts.ParseCPUs``: ``1.5`` or ``1/2`` in billionths of a core."""
-    above, divided, below = text.partition("/")
-    ratio = None if divided else _fraction(text, powered=False)
+    numerator, divided, denominator = text.partition("/")
+    ratio = None if divided else _fraction(text, needs_exponent=False)
     if ratio is None:
-        whole, parts = _signed(above, based=True), _integer(below if divided else "1", based=True)
+        whole, parts = _signed(numerator, based=True), _integer(denominator if divided else "1", based=True)
         ratio = Fraction(whole, parts) if whole is not None and parts else None
     if ratio is None:
         raise BadValue(f"failed to parse {text} as a rational number")

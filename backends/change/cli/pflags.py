@@ -9,11 +9,11 @@ from difflib import get_close_matches
 
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.flags import Flag, FlagTable
-from backends.change.cli.numbers import plainly, quoted
+from backends.change.cli.numbers import escape_unprintable, quoted
 from backends.change.cli.words import Word
 
 #: Longest value that errors repeat in full, and how much they keep of a longer one.
-_LONGEST, _KEPT = 120, 80
+_MAX_QUOTED, _TRUNCATED_LENGTH = 120, 80
 _DASHES = re.compile(r"(?=-?[–—−‐‑‒―])[-–—−‐‑‒―]{1,3}(?=[A-Za-z])")
 
 
@@ -21,8 +21,8 @@ _DASHES = re.compile(r"(?=-?[–—−‐‑‒―])[-–—−‐‑‒―]{1,3
 class Parsed:
     """Flags and arguments of a line."""
 
-    given: dict[str, list[str]] = field(default_factory=dict)
-    places: dict[str, list[Word]] = field(default_factory=dict)
+    values: dict[str, list[str]] = field(default_factory=dict)
+    value_words: dict[str, list[Word]] = field(default_factory=dict)
     """Words with the values of each flag, in the order typed."""
     arguments: list[Word] = field(default_factory=list)
     awaiting: Flag | None = None
@@ -36,66 +36,66 @@ def read_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool = 
     ``interspersed``, the first argument ends them."""
     try:
         return _FlagReader(words, table, interspersed).read()
-    except BadCommand as refused:
-        return refused.errors[0]
+    except BadCommand as error:
+        return error.errors[0]
 
 
-def begun_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool) -> Parsed:
+def read_partial_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool) -> Parsed:
     """The same for a line that is still being typed: flags that cannot be read are passed over."""
-    return _FlagReader(words, table, interspersed, begun=True).read()
+    return _FlagReader(words, table, interspersed, partial=True).read()
 
 
 class _FlagReader:
-    def __init__(self, words: Sequence[Word], table: FlagTable, interspersed: bool, *, begun: bool = False) -> None:
-        self._words, self._table, self._interspersed, self._begun = list(words), table, interspersed, begun
-        self._found = Parsed()
+    def __init__(self, words: Sequence[Word], table: FlagTable, interspersed: bool, *, partial: bool = False) -> None:
+        self._words, self._table, self._interspersed, self._partial = list(words), table, interspersed, partial
+        self._parsed = Parsed()
 
     def read(self) -> Parsed:
-        found = self._found
-        while self._words and not found.ended:
+        parsed = self._parsed
+        while self._words and not parsed.ended:
             word = _with_dashes(self._words.pop(0))
             if len(word.text) < 2 or not word.text.startswith("-"):
-                found.arguments.append(word)
-                found.ended = not self._interspersed
+                parsed.arguments.append(word)
+                parsed.ended = not self._interspersed
             elif word.text == "--":
-                found.ended = True
+                parsed.ended = True
             else:
                 try:
                     (self._long if word.text.startswith("--") else self._short)(word)
                 except BadCommand:
-                    if not self._begun:
+                    if not self._partial:
                         raise
-        found.arguments += self._words
-        return found
+        parsed.arguments += self._words
+        return parsed
 
     def _long(self, word: Word) -> None:
-        name, given, value = word.text[2:].partition("=")
+        name, equals, value = word.text[2:].partition("=")
         if not name or name.startswith("-"):
-            raise _refused(f"bad flag syntax: {word.text}", "", word)
+            raise _error_at(f"bad flag syntax: {word.text}", "", word)
         flag = self._table.long(name)
         if flag is None:
             if name == "help":
-                raise _refused("--help is not available here: forms and completion show all flags.", "help", word)
-            raise _refused(f"unknown flag: --{name}", name, word, self._near(name))
-        self._take(flag, value if given else None, word, word.text)
+                raise _error_at("--help is not available here: forms and completion show all flags.", "help", word)
+            raise _error_at(f"unknown flag: --{name}", name, word, self._suggest(name))
+        self._take(flag, value if equals else None, word, word.text)
 
     def _short(self, word: Word) -> None:
         letters = word.text[1:]
         while letters:
             flag = self._table.short(letters[0])
-            here = f"'{letters[0]}' in -{letters}"
+            description = f"'{letters[0]}' in -{letters}"
             if flag is None:
                 hint = f"did you mean -{word.text}?" if word.text[1:] in self._table else ""
-                raise _refused(f"unknown shorthand flag: {here}", letters[0], word, hint)
+                raise _error_at(f"unknown shorthand flag: {description}", letters[0], word, hint)
             value: str | None = letters[1:] or None
             if len(letters) > 2 and letters[1] == "=":
                 value = letters[2:]
             elif flag.is_bool:
                 value = None
-            self._take(flag, value, word, here)
+            self._take(flag, value, word, description)
             letters = letters[1:] if flag.is_bool and value is None else ""
 
-    def _take(self, flag: Flag, value: str | None, word: Word, here: str) -> None:
+    def _take(self, flag: Flag, value: str | None, word: Word, description: str) -> None:
         """Sets a flag to the value in its own word, else to ``true`` or to the next word."""
         if value is not None:
             self._set(flag, value, word.tail(value))
@@ -105,24 +105,24 @@ class _FlagReader:
             following = self._words.pop(0)
             self._set(flag, following.text, following)
         else:
-            self._found.awaiting = flag
-            raise _refused(f"flag needs an argument: {here}", flag.name, word, flag.type.hint)
+            self._parsed.awaiting = flag
+            raise _error_at(f"flag needs an argument: {description}", flag.name, word, flag.type.hint)
 
-    def _set(self, flag: Flag, value: str, place: Word) -> None:
+    def _set(self, flag: Flag, value: str, word: Word) -> None:
         try:
             flag.type.parse(value)
         except BadValue as reason:
-            raise BadCommand(_invalid(flag, value, reason).at(*place.within(reason.part))) from None
+            raise BadCommand(_invalid(flag, value, reason).at(*word.within(reason.part))) from None
         if flag.name in self._table.ignored:
             return
-        texts = self._found.given.setdefault(flag.name, [])
+        texts = self._parsed.values.setdefault(flag.name, [])
         if not flag.repeatable:
             texts.clear()
-            self._found.places.pop(flag.name, None)
+            self._parsed.value_words.pop(flag.name, None)
         texts.append(("true" if flag.type.parse(value) else "false") if flag.is_bool else value)
-        self._found.places.setdefault(flag.name, []).append(place)
+        self._parsed.value_words.setdefault(flag.name, []).append(word)
 
-    def _near(self, name: str) -> str:
+    def _suggest(self, name: str) -> str:
         near = get_close_matches(name, self._table, n=1, cutoff=0.6)
         if near:
             return f"did you mean --{near[0]}?"
@@ -149,13 +149,13 @@ def value_error(flag: Flag, value: str) -> FlagError | None:
 
 
 def _invalid(flag: Flag, value: str, reason: BadValue) -> FlagError:
-    told = str(reason)
-    if len(value) > _LONGEST:
-        value, told = f"{value[:_KEPT]}…", told.replace(value, f"{value[:_KEPT]}…")
-    told = told if len(told) <= 2 * _LONGEST else f"{told[: 2 * _LONGEST]}…"
-    sentence = f'invalid argument {quoted(value)} for "{flag.spelled}" flag: {plainly(told)}'
-    return FlagError(sentence, flag.name, instead=flag.type.hint)
+    detail = str(reason)
+    if len(value) > _MAX_QUOTED:
+        value, detail = f"{value[:_TRUNCATED_LENGTH]}…", detail.replace(value, f"{value[:_TRUNCATED_LENGTH]}…")
+    detail = detail if len(detail) <= 2 * _MAX_QUOTED else f"{detail[: 2 * _MAX_QUOTED]}…"
+    message = f'invalid argument {quoted(value)} for "{flag.display_name}" flag: {escape_unprintable(detail)}'
+    return FlagError(message, flag.name, instead=flag.type.hint)
 
 
-def _refused(sentence: str, flag: str, word: Word, instead: str = "") -> BadCommand:
-    return BadCommand(FlagError(sentence, flag, word.start, word.end, instead))
+def _error_at(message: str, flag: str, word: Word, instead: str = "") -> BadCommand:
+    return BadCommand(FlagError(message, flag, word.start, word.end, instead))

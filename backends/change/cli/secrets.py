@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.change.cli.flags import Flag
-from backends.redaction import HIDDEN, is_secret_name, redacted_body, redacted_text, redacted_word
+from backends.redaction import HIDDEN, is_secret_name, redacted_argument, redacted_body, redacted_text
 
 __all__ = ["HIDDEN", "is_secret_name", "is_whole", "lacks_secret", "redacted_body", "redacted_text", "without_secret"]
 
@@ -29,7 +29,7 @@ def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
         return redacted_text(value)
     if flag.secret:
         return HIDDEN
-    return value if flag.name.removesuffix("-add").removesuffix("-rm") in _NAMING else redacted_word(value)
+    return value if flag.name.removesuffix("-add").removesuffix("-rm") in _NAMING else redacted_argument(value)
 
 
 def lacks_secret(value: str, flag: Flag | None, entrypoint: str = "") -> bool:

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from backends.change.cli.environment import newer
 from backends.change.cli.flags import Flag
-from backends.change.cli.places import typed_command
-from backends.change.cli.surroundings import newer
-from backends.change.cli.words import given_words
+from backends.change.cli.positions import typed_command
+from backends.change.cli.words import words_from_argv
 from backends.change.verbs import AnyVerb
 
 #: API version of every engine in use (20.10).
 _COMMON = "1.41"
 
 
-def asked_for(words: Sequence[str]) -> AnyVerb | None:
+def help_target(words: Sequence[str]) -> AnyVerb | None:
     """The command whose help a line asks for: ``--help`` stands where a flag may."""
-    command = typed_command(given_words(words))
+    command = typed_command(words_from_argv(words))
     if command is None:
         return None
     verb, rest = command
@@ -31,13 +31,13 @@ def asked_for(words: Sequence[str]) -> AnyVerb | None:
 def usage_lines(verb: AnyVerb) -> tuple[str, ...]:
     """Lines with the usage, and each flag with its type, help, default and API version."""
     flags = sorted(verb.table.values(), key=lambda flag: flag.name)
-    spelled = [_spelled(flag) for flag in flags]
-    width = max(map(len, spelled), default=0)
-    listed = [f"  {left:<{width}}  {_help(flag)}" for left, flag in zip(spelled, flags, strict=True)]
+    signatures = [_signature(flag) for flag in flags]
+    width = max(map(len, signatures), default=0)
+    listed = [f"  {left:<{width}}  {_help(flag)}" for left, flag in zip(signatures, flags, strict=True)]
     return (f"Usage: {verb.usage}", *(("", "Options:", *listed) if listed else ()))
 
 
-def _spelled(flag: Flag) -> str:
+def _signature(flag: Flag) -> str:
     letter = f"-{flag.short}, " if flag.short else "    "
     return f"{letter}--{flag.name}" + ("" if flag.is_bool else f" {flag.type.name}")
 

@@ -55,17 +55,17 @@ def read_record(text: str) -> list[str]:
     fields: list[str] = []
     at = 0
     while True:
-        found = _FIELD.match(text, at)
-        field = found[0] if found is not None else ""
+        match = _FIELD.match(text, at)
+        field = match[0] if match is not None else ""
         at += len(field)
-        behind = text[at : at + 1]
-        if behind not in ("", ",", "\n"):
+        next_char = text[at : at + 1]
+        if next_char not in ("", ",", "\n"):
             if field and field[0] != '"':
                 raise BadValue(f'parse error on line 1, column {at + 1}: bare " in non-quoted field')
             column = at if field else len(text) + 1
             raise BadValue(f'parse error on line 1, column {column}: extraneous or missing " in quoted-field')
         fields.append(field[1:-1].replace('""', '"') if field[:1] == '"' else field)
-        if behind != ",":
+        if next_char != ",":
             return fields
         at += 1
 
@@ -79,8 +79,8 @@ def write_record(fields: Iterable[str]) -> str:
 
 def cut(value: str, separator: str = "=") -> tuple[str, str]:
     """The text before and after the first separator."""
-    before, _, behind = value.partition(separator)
-    return before, behind
+    before, _, after = value.partition(separator)
+    return before, after
 
 
 def _label(value: str) -> str:
@@ -123,10 +123,10 @@ def _domain(value: str) -> str:
 
 
 def _extra_host(value: str) -> str:
-    name, found, address = value.partition("=")
-    if not found:
-        name, found, address = value.partition(":")
-    if not found or not name or ":" in name:
+    name, separator, address = value.partition("=")
+    if not separator:
+        name, separator, address = value.partition(":")
+    if not separator or not name or ":" in name:
         raise BadValue(f"bad format for add-host: {quoted(value)}")
     if address != "host-gateway":
         if len(address) > 2 and address[0] == "[" and address[-1] == "]":
@@ -139,8 +139,8 @@ def _extra_host(value: str) -> str:
 
 
 def _preference(value: str) -> str:
-    strategy, found, descriptor = value.partition("=")
-    if not found or not strategy:
+    strategy, separator, descriptor = value.partition("=")
+    if not separator or not strategy:
         raise BadValue('placement preference must be of the format "<strategy>=<arg>"')
     if strategy != "spread":
         raise BadValue(f"unsupported placement preference {strategy} (only spread is supported)")
@@ -173,21 +173,21 @@ def _filter(value: str) -> tuple[str, str]:
         return "", ""
     if "=" not in value:
         raise BadValue("bad format of filter (expected name=value)")
-    name, wanted = cut(value)
-    return name.strip().lower(), wanted.strip()
+    name, filter_value = cut(value)
+    return name.strip().lower(), filter_value.strip()
 
 
 def _addresses(value: str) -> list[str]:
     """pflag's ``IPNetSlice``: networks in CIDR form, host bits cleared."""
-    found: list[str] = []
+    networks: list[str] = []
     for part in read_record(value) if value else ():
         try:
             if "/" not in part:
                 raise ValueError
-            found.append(str(ipaddress.ip_network(part.strip(), strict=False)))
+            networks.append(str(ipaddress.ip_network(part.strip(), strict=False)))
         except ValueError:
             raise BadValue(f"invalid string being converted to CIDR: {part}") from None
-    return found
+    return networks
 
 
 def listen_address(value: str) -> str:
@@ -207,8 +207,8 @@ def listen_address(value: str) -> str:
 
 def _ulimit(value: str) -> Spec:
     """``NAME=SOFT[:HARD]``. Raises ``BadValue``."""
-    name, found, limits = value.partition("=")
-    if not found:
+    name, separator, limits = value.partition("=")
+    if not separator:
         raise BadValue(f"invalid ulimit argument: {value}")
     if name not in ULIMIT_NAMES:
         raise BadValue(f"invalid ulimit type: {name}")
@@ -236,7 +236,9 @@ UINT32 = ValueType("uint32", lambda value: numbers.parse_uint(value, 32), str, "
 INT = ValueType("int", numbers.parse_int, str, "a whole number")
 FLOAT = ValueType("float", numbers.parse_float32, numbers.show_float, "a ratio between 0 and 1, such as 0.25")
 DURATION = ValueType("duration", numbers.parse_duration, numbers.show_duration, "such as 10s, 1m30s or 2h")
-SPAN = ValueType("duration", numbers.parse_positive_duration, numbers.show_duration, "such as 10s, 1m30s or 2h")
+NON_NEGATIVE_DURATION = ValueType(
+    "duration", numbers.parse_positive_duration, numbers.show_duration, "such as 10s, 1m30s or 2h"
+)
 CPUS = ValueType("decimal", numbers.parse_cpus, numbers.show_cpus, "such as 0.5 or 2")
 BYTES = ValueType("bytes", numbers.parse_size, numbers.show_size, "such as 64m or 1.5g")
 SWAP = ValueType(
@@ -268,7 +270,7 @@ CREDENTIAL = ValueType(
     "config://NAME, file://NAME or registry://NAME",
 )
 COMMAND = ValueType(
-    "command", command_words, lambda value: " ".join(map(_word, value)), "a command with its quotes closed"
+    "command", command_words, lambda value: " ".join(map(_quote, value)), "a command with its quotes closed"
 )
 ULIMIT = ValueType("ulimit", _ulimit, _show_ulimit, "such as nofile=1024:2048")
 LINK = ValueType("list", _link, str, "CONTAINER or CONTAINER:ALIAS")
@@ -280,7 +282,7 @@ LISTEN = ValueType("node-addr", listen_address, str, "ADDRESS or INTERFACE, with
 FILE = ValueType("pem-file", str, str, "the path of a PEM file")
 
 
-def _word(value: str) -> str:
+def _quote(value: str) -> str:
     """A word that ``command_words`` reads back."""
     if value and not set(value) & set(" \t\r\n'\"\\#"):
         return value

@@ -102,10 +102,10 @@ class Word:
 
 def line_words(text: str) -> tuple[Word, ...] | FlagError:
     """Splits one command into words, without quotes, prompts and comments. Several commands are an error."""
-    found = _read(text)
-    if isinstance(found, FlagError):
-        return found
-    commands = found.commands
+    result = _read(text)
+    if isinstance(result, FlagError):
+        return result
+    commands = result.commands
     if len(commands) > 1:
         return FlagError(
             f"{len(commands)} commands were given, and only one fits here.",
@@ -126,30 +126,30 @@ def first_command(text: str) -> tuple[Word, ...]:
 
 def separate_commands(text: str) -> tuple[str, ...] | FlagError:
     """Splits a text into commands, without prompts and output. Only quotes keep line breaks."""
-    found = _read(text)
-    return found if isinstance(found, FlagError) else found.texts()
+    result = _read(text)
+    return result if isinstance(result, FlagError) else result.texts()
 
 
-def given_words(words: Sequence[str]) -> tuple[Word, ...]:
+def words_from_argv(words: Sequence[str]) -> tuple[Word, ...]:
     """Words that a shell has split already; places are those in ``shlex.join(words)``."""
-    found: list[Word] = []
+    result: list[Word] = []
     offset = 0
     for word in words:
         quoted = shlex.quote(word)
-        found.append(Word(word, offset, offset + len(quoted), quoted))
+        result.append(Word(word, offset, offset + len(quoted), quoted))
         offset += len(quoted) + 1
-    return tuple(found)
+    return tuple(result)
 
 
 def _read(text: str) -> _Splitter | FlagError:
     for match in re.finditer(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]", text):
-        sentence = f"A control character (0x{ord(match[0]):02x}) is not allowed in a command line."
-        return FlagError(sentence, start=match.start(), end=match.end(), instead="remove it")
+        message = f"A control character (0x{ord(match[0]):02x}) is not allowed in a command line."
+        return FlagError(message, start=match.start(), end=match.end(), instead="remove it")
     splitter = _Splitter(text)
     try:
         splitter.split()
-    except BadCommand as wrong:
-        return wrong.errors[0]
+    except BadCommand as error:
+        return error.errors[0]
     return splitter
 
 
@@ -163,7 +163,7 @@ class _Splitter:
         """Words of the command that is being read."""
         self._parts: list[str] | None = None
         self._start = 0
-        self._joints: list[tuple[int, int]] = []
+        self._continuations: list[tuple[int, int]] = []
         """Places of continued lines."""
         self._prompted = False
         """A prompt stood before a command: the lines below it are output."""
@@ -171,7 +171,7 @@ class _Splitter:
     def split(self) -> None:
         """Finds the commands. Raises ``BadCommand``."""
         text = self._text
-        self._begin()
+        self._skip_preamble()
         while self._at < len(text):
             c = text[self._at]
             if c in " \t":
@@ -208,10 +208,10 @@ class _Splitter:
 
     def _joined(self, start: int, end: int) -> str:
         parts, at = [], start
-        for begin, behind in self._joints:
-            if start <= begin < end:
-                parts.append(self._text[at:begin])
-                at = behind
+        for gap_start, gap_end in self._continuations:
+            if start <= gap_start < end:
+                parts.append(self._text[at:gap_start])
+                at = gap_end
                 while parts[-1][-1:] in (" ", "\t") and self._text[at : at + 1] in (" ", "\t"):
                     at += 1
         return "".join((*parts, self._text[at:end]))
@@ -228,7 +228,7 @@ class _Splitter:
             raw = self._text[self._start : self._at]
             text = "".join(self._parts)
             # A shell writes out the home folder where it begins a word without quotes.
-            text = folders.whole(text) if raw.startswith("~") else text
+            text = folders.expand(text) if raw.startswith("~") else text
             self.words.append(Word(text, self._start, self._at, raw))
             self._parts = None
 
@@ -259,10 +259,10 @@ class _Splitter:
         nearly = _NEARLY_CONTINUED.match(text, self._at) if continued is None else None
         if nearly:
             self._finish()
-        joint = continued or nearly
-        if joint:
-            self._joints.append((joint.start(), joint.end()))
-            self._at = joint.end()
+        continuation = continued or nearly
+        if continuation:
+            self._continuations.append((continuation.start(), continuation.end()))
+            self._at = continuation.end()
         elif self._at + 1 >= len(text):
             # A shell would wait for another line; here the line is complete.
             self._finish()
@@ -272,9 +272,9 @@ class _Splitter:
             self._at += 2
 
     def _quoted(self, quote: str) -> None:
-        text, begin = self._text, self._at
+        text, start = self._text, self._at
         self._add("")
-        at = begin + 1
+        at = start + 1
         parts: list[str] = []
         if quote == "'":
             end = text.find(quote, at)
@@ -286,9 +286,9 @@ class _Splitter:
                 parts.append(run[0])
                 at = run.end()
                 continue
-            joint = re.compile(rf"\\{_BREAK}").match(text, at)
-            if joint:
-                at = joint.end()
+            continuation = re.compile(rf"\\{_BREAK}").match(text, at)
+            if continuation:
+                at = continuation.end()
                 continue
             if text[at] == "\\" and text[at + 1 : at + 2] in ("$", "`", '"', "\\"):
                 parts.append(text[at + 1])
@@ -298,27 +298,27 @@ class _Splitter:
             value, at = self._expansion() or (text[at], at + 1)
             parts.append(value)
         if at >= len(text):
-            raise _open_quote(begin, len(text), quote)
+            raise _open_quote(start, len(text), quote)
         self._add(_with_breaks("".join(parts)))
         self._at = at + 1
 
     def _escaped(self) -> None:
         """``$'a\\nb'``: escapes as in C."""
-        text, begin = self._text, self._at
-        found = re.compile(r"\$'((?:[^'\\]|\\.)*)'", re.DOTALL).match(text, begin)
-        if found is None:
-            raise _open_quote(begin, len(text), "'")
-        self._add(_ESCAPE.sub(_unescaped, _with_breaks(found[1])).partition("\0")[0])
-        self._at = found.end()
+        text, start = self._text, self._at
+        match = re.compile(r"\$'((?:[^'\\]|\\.)*)'", re.DOTALL).match(text, start)
+        if match is None:
+            raise _open_quote(start, len(text), "'")
+        self._add(_ESCAPE.sub(_unescaped, _with_breaks(match[1])).partition("\0")[0])
+        self._at = match.end()
 
     def _typographic(self, quote: str) -> None:
         """Reads a word in typographic quotes, which a web page made of straight ones."""
-        text, begin = self._text, self._at
-        end = min((at for at in (text.find(c, begin + 1) for c in _TYPOGRAPHIC[quote]) if at >= 0), default=-1)
+        text, start = self._text, self._at
+        end = min((at for at in (text.find(c, start + 1) for c in _TYPOGRAPHIC[quote]) if at >= 0), default=-1)
         if end < 0 or not (end + 1 == len(text) or text[end + 1].isspace()):
             instead = "use ' or \", or put them around it to keep it"
-            raise _refused(f"{quote} is not a shell quote.", begin, begin + 1, instead)
-        self._add(_with_breaks(text[begin + 1 : end]))
+            raise _error_at(f"{quote} is not a shell quote.", start, start + 1, instead)
+        self._add(_with_breaks(text[start + 1 : end]))
         self._at = end + 1
 
     def _expansion(self) -> tuple[str, int] | None:
@@ -332,11 +332,11 @@ class _Splitter:
                 try:
                     return value(), match.end()
                 except (OSError, KeyError):
-                    sentence = f"{match[0]} has no value: this folder or user does not exist any more."
-                    raise _refused(sentence, self._at, match.end(), "write the value that you mean") from None
+                    message = f"{match[0]} has no value: this folder or user does not exist any more."
+                    raise _error_at(message, self._at, match.end(), "write the value that you mean") from None
         if match := _REPLACED.match(self._text, self._at):
             instead = "write its value, or put it in single quotes to keep it"
-            raise _refused(f"{match[0]} is not expanded here.", self._at, match.end(), instead)
+            raise _error_at(f"{match[0]} is not expanded here.", self._at, match.end(), instead)
         return None
 
     def _tilde(self) -> tuple[str, int] | None:
@@ -355,26 +355,26 @@ class _Splitter:
             run = re.compile(rf"[{re.escape(_OPERATORS)}]+").match(self._text, self._at)
             assert run is not None
             instead = "put it in quotes if it belongs to a value, or remove it and the rest"
-            raise _refused(f"{run[0]} needs a shell, and there is none here.", self._at, run.end(), instead)
+            raise _error_at(f"{run[0]} needs a shell, and there is none here.", self._at, run.end(), instead)
         self._end_command()
         self._at = then.end()
-        self._prompt()
+        self._skip_prompt()
 
     # Lines
 
     def _line_end(self) -> int:
-        found = re.compile(r"[\r\n]").search(self._text, self._at)
-        return found.start() if found else len(self._text)
+        match = re.compile(r"[\r\n]").search(self._text, self._at)
+        return match.start() if match else len(self._text)
 
-    def _begin(self) -> None:
+    def _skip_preamble(self) -> None:
         """Skips output that was copied from above the first command, and its prompt."""
         end = self._line_end()
         while end < len(self._text) and _OUTPUT.fullmatch(self._text, self._at, end):
             self._at = end + 1
             end = self._line_end()
-        self._prompt()
+        self._skip_prompt()
 
-    def _prompt(self) -> None:
+    def _skip_prompt(self) -> None:
         """Skips a prompt before a command."""
         prompt = _PROMPTED.match(self._text, self._at)
         if prompt:
@@ -393,31 +393,31 @@ class _Splitter:
     def _next_line(self) -> None:
         """Reads on at the next line: another command, or docker's output below the last one."""
         self._end_command()
-        text, told = self._text, self._prompted
+        text, in_output = self._text, self._prompted
         while self._at < len(text):
             while self._at < len(text) and text[self._at].isspace():
                 self._at += 1
             if not self.commands or self._at == len(text):
-                self._begin()
+                self._skip_preamble()
                 return
-            begin = self._at
+            start = self._at
             # In a script ``# docker …`` is a comment.
-            commented = text.startswith("#", begin) and not self._prompted
+            commented = text.startswith("#", start) and not self._prompted
             if not commented:
-                self._prompt()
+                self._skip_prompt()
             # Docker indents the commands that it recommends (``swarm init``).
-            recommended = told and text[begin - 1] in " \t"
-            if self._at > begin or (_COMMAND.match(text, begin) and not recommended):
+            recommended = in_output and text[start - 1] in " \t"
+            if self._at > start or (_COMMAND.match(text, start) and not recommended):
                 return
             end = self._line_end()
-            line = text[begin:end]
+            line = text[start:end]
             named = _NAMED_PROMPT.match(line)
             foreign = named is not None and named.end() < len(line)
-            output = told or named or _OUTPUT.fullmatch(line) or self._repeats(line)
+            output = in_output or named or _OUTPUT.fullmatch(line) or self._repeats(line)
             if foreign or not (output or line.startswith("#")):
                 instead = "end the line before it with a backslash, or paste it by itself"
-                raise _refused("One command at a time: a second one begins here.", begin, len(text.rstrip()), instead)
-            told = told or not line.startswith("#")
+                raise _error_at("One command at a time: a second one begins here.", start, len(text.rstrip()), instead)
+            in_output = in_output or not line.startswith("#")
             self._at = end
 
 
@@ -452,12 +452,12 @@ _COMMANDS: Mapping[str, Callable[[], str]] = {
 }
 
 
-def _refused(sentence: str, start: int, end: int, instead: str) -> BadCommand:
-    return BadCommand(FlagError(sentence, "", start, end, instead))
+def _error_at(message: str, start: int, end: int, instead: str) -> BadCommand:
+    return BadCommand(FlagError(message, "", start, end, instead))
 
 
 def _open_quote(start: int, end: int, quote: str) -> BadCommand:
-    return _refused("A quote is not closed.", start, end, f"close it with {quote}")
+    return _error_at("A quote is not closed.", start, end, f"close it with {quote}")
 
 
 def _with_breaks(text: str) -> str:

@@ -17,17 +17,17 @@ from backends.state.wording import listing
 _NAME = re.compile(r"/?[a-zA-Z0-9][a-zA-Z0-9_.-]+\Z")
 _POLICY = re.compile(r"(?:no|always|unless-stopped|on-failure(?::\d+)?)?\Z")
 #: Bytes below which the engine refuses a memory limit.
-_LEAST = 6 << 20
+_MIN_MEMORY = 6 << 20
 
 
-def states(wrong: frozenset[str] = frozenset(), instead: str = "") -> Callable[..., Iterator[Diagnostic]]:
+def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "") -> Callable[..., Iterator[Diagnostic]]:
     """Makes the check of a command that is refused in some states."""
 
     def check(request: ManyNamed, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
         yield from unknown(request.names, snapshot, Kind.CONTAINER)
-        for one in containers(request.names, snapshot):
-            if one.state in wrong:
-                yield error(f"{one.name} is {one.state}.", "CONTAINER", instead)
+        for container in containers(request.names, snapshot):
+            if container.state in invalid_states:
+                yield error(f"{container.name} is {container.state}.", "CONTAINER", instead)
 
     return check
 
@@ -38,9 +38,9 @@ def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) 
     # --force ignores a missing container, but not an ambiguous name.
     required = [name for name in request.names if not force or matching(snapshot, Kind.CONTAINER, name)]
     yield from unknown(required, snapshot, Kind.CONTAINER)
-    for one in containers(request.names, snapshot):
-        if one.state in RUNNING and not force:
-            yield error(f"{one.name} runs.", "CONTAINER", "stop it first, or add --force")
+    for container in containers(request.names, snapshot):
+        if container.state in RUNNING and not force:
+            yield error(f"{container.name} runs.", "CONTAINER", "stop it first, or add --force")
 
 
 def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
@@ -54,11 +54,13 @@ def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) 
     """``docker rename``."""
     yield from unknown((request.name,), snapshot, Kind.CONTAINER)
     yield from valid_name(request.new_name, "NEW_NAME")
-    found = find_container(snapshot, request.name)
-    overlays = [a.network for a in found.networks if _is_overlay(a.network_id, snapshot)] if found is not None else []
+    container = find_container(snapshot, request.name)
+    overlays = (
+        [a.network for a in container.networks if _is_overlay(a.network_id, snapshot)] if container is not None else []
+    )
     if overlays:
-        sentence = f"Engines refuse to rename a container on an overlay network: {listing(overlays)}."
-        yield warning(sentence, "CONTAINER", "disconnect it before, and connect it again")
+        message = f"Engines refuse to rename a container on an overlay network: {listing(overlays)}."
+        yield warning(message, "CONTAINER", "disconnect it before, and connect it again")
     own = (one for one in snapshot.containers.values() if one.node_id in ("", snapshot.node_id))
     if any(one.name == request.new_name.removeprefix("/") for one in own):
         yield error(f"{request.new_name} is taken on this node.", "NEW_NAME", "another name")
@@ -78,5 +80,5 @@ def update(request: ContainerUpdate, snapshot: Snapshot, context: CheckContext) 
             f"invalid restart policy: {options.text('restart')}", "restart", "no, always, unless-stopped or on-failure"
         )
     memory = options.parsed(request.flags).get("memory", [0])[-1]
-    if 0 < memory < _LEAST:
+    if 0 < memory < _MIN_MEMORY:
         yield error("Minimum memory limit allowed is 6MB", "memory", "6m or more")

@@ -90,7 +90,7 @@ class ContainerRemove(ManyNamed):
 class ContainerRename(OneNamed):
     """``docker rename CONTAINER NEW_NAME``."""
 
-    places = ("name", "new_name")
+    argument_fields = ("name", "new_name")
     new_name: str
 
     @classmethod

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
-from backends.change.cli.flag_error import BadValue, meant
+from backends.change.cli.flag_error import BadValue, did_you_mean
 from backends.change.container.check import valid_name
-from backends.change.container.run_compile import is_made
+from backends.change.container.run_compile import is_user_defined
 from backends.change.container.run_flags import WINDOWS_ONLY
 from backends.change.container.run_requests import ContainerCreate
 from backends.change.diagnostic import Diagnostic, error, warning
@@ -37,10 +37,10 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
         yield warning(message, "use-api-socket", "docker login inside it, if it pulls private images")
     for text in options.values("mount"):
         with suppress(BadValue):  # reported where the flag is read
-            yield from check_versions(request.flags["mount"].type.parse(text), context.around.api_version, "mount")
+            yield from check_versions(request.flags["mount"].type.parse(text), context.env.api_version, "mount")
     yield from _networks(request, snapshot)
     taken = taken_ports(snapshot)
-    for port, protocol in wanted_ports(request):
+    for port, protocol in requested_ports(request):
         if (port, protocol) in taken:
             where = snapshot.node_name(snapshot.node_id) if snapshot.nodes else "this node"
             yield error(f"Port {port} of {where} is taken by {taken[port, protocol]}.", "publish", "another port")
@@ -49,33 +49,33 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
 def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnostic]:
     if Kind.NETWORK not in snapshot.listed:
         return
-    known = [n for n in snapshot.networks.values() if n.node_id in ("", snapshot.node_id)]
+    networks = [n for n in snapshot.networks.values() if n.node_id in ("", snapshot.node_id)]
     for text in request.options.values("network"):
         name = str(request.flags["network"].type.parse(text)["Target"])
-        found = next((n for n in known if name in (n.name, n.id)), None)
-        if found is None and is_made(name) and not any(n.id.startswith(name) for n in known):
-            takes = (n.name for n in known if takes_containers(n))
-            yield error(f"network {name} not found", "network", meant(name, takes))
-        elif found is not None and found.is_swarm and not found.attachable:
-            sentence = f"{name} takes tasks of services only: it was made without --attachable."
-            yield error(sentence, "network", "another network")
+        network = next((n for n in networks if name in (n.name, n.id)), None)
+        if network is None and is_user_defined(name) and not any(n.id.startswith(name) for n in networks):
+            attachable = (n.name for n in networks if accepts_containers(n))
+            yield error(f"network {name} not found", "network", did_you_mean(name, attachable))
+        elif network is not None and network.is_swarm and not network.attachable:
+            message = f"{name} takes tasks of services only: it was made without --attachable."
+            yield error(message, "network", "another network")
 
 
-def takes_containers(network: Network) -> bool:
+def accepts_containers(network: Network) -> bool:
     """Tells the networks that a new container can be put on."""
-    return is_made(network.name) and network.name != GATEWAY and (network.attachable or not network.is_swarm)
+    return is_user_defined(network.name) and network.name != GATEWAY and (network.attachable or not network.is_swarm)
 
 
-def wanted_ports(request: ContainerCreate) -> list[tuple[int, str]]:
+def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
     """(port of the node, protocol) of each port that it publishes at a fixed number."""
-    found = []
+    ports = []
     for text in request.options.values("publish"):
         try:
             bindings = request.flags["publish"].type.parse(text)
         except BadValue:
             continue
-        found += [(int(b["HostPort"]), port.partition("/")[2]) for port, b in bindings if b["HostPort"].isdecimal()]
-    return found
+        ports += [(int(b["HostPort"]), port.partition("/")[2]) for port, b in bindings if b["HostPort"].isdecimal()]
+    return ports
 
 
 def taken_ports(snapshot: Snapshot, node_id: str = "") -> dict[tuple[int, str], str]:

@@ -21,7 +21,7 @@ _limit = partial(Flag, section=Section.RESOURCES)
 _health = partial(Flag, section=Section.HEALTH)
 _security = partial(Flag, section=Section.SECURITY)
 _device = partial(Flag, section=Section.DEVICES)
-_inside = partial(Flag, section=Section.CONTAINER)
+_container = partial(Flag, section=Section.CONTAINER)
 
 #: Flags that only an engine on Windows supports.
 WINDOWS_ONLY = (
@@ -138,17 +138,20 @@ _FLAGS = (
     ),
     *WINDOWS_ONLY,
     _health("health-cmd", types.STRING, "Command to run to check health"),
-    _health("health-interval", types.SPAN, "Time between running the check"),
-    _health("health-timeout", types.SPAN, "Maximum time to allow one check to run"),
+    _health("health-interval", types.NON_NEGATIVE_DURATION, "Time between running the check"),
+    _health("health-timeout", types.NON_NEGATIVE_DURATION, "Maximum time to allow one check to run"),
     _health("health-retries", types.INT, "Consecutive failures needed to report unhealthy"),
     _health(
         "health-start-period",
-        types.SPAN,
+        types.NON_NEGATIVE_DURATION,
         "Start period for the container to initialize before starting health-retries countdown",
         since="1.29",
     ),
     _health(
-        "health-start-interval", types.SPAN, "Time between running the check during the start period", since="1.44"
+        "health-start-interval",
+        types.NON_NEGATIVE_DURATION,
+        "Time between running the check during the start period",
+        since="1.44",
     ),
     _health("no-healthcheck", types.BOOL, "Disable any container-specified HEALTHCHECK"),
     Flag(
@@ -237,27 +240,27 @@ _FLAGS = (
             ("device-write-iops", own.RATE, "Limit write rate (IO per second) to a device", "BlkioDeviceWriteIOps"),
         )
     ),
-    _inside("entrypoint", types.STRING, "Overwrite the default ENTRYPOINT of the image"),
-    _inside("workdir", types.STRING, "Working directory inside the container", part="WorkingDir", short="w"),
-    _inside("user", types.STRING, "Username or UID (format: <name|uid>[:<group|gid>])", part="User", short="u"),
-    _inside("group-add", types.LIST, "Add additional groups to join", part="HostConfig.GroupAdd", repeatable=True),
-    _inside("hostname", types.STRING, "Container host name", part="Hostname", short="h"),
-    _inside("domainname", types.STRING, "Container NIS domain name", part="Domainname"),
-    _inside("interactive", types.BOOL, "Keep STDIN open even if not attached", part="OpenStdin", short="i"),
-    _inside("tty", types.BOOL, "Allocate a pseudo-TTY", part="Tty", short="t"),
-    _inside(
+    _container("entrypoint", types.STRING, "Overwrite the default ENTRYPOINT of the image"),
+    _container("workdir", types.STRING, "Working directory inside the container", part="WorkingDir", short="w"),
+    _container("user", types.STRING, "Username or UID (format: <name|uid>[:<group|gid>])", part="User", short="u"),
+    _container("group-add", types.LIST, "Add additional groups to join", part="HostConfig.GroupAdd", repeatable=True),
+    _container("hostname", types.STRING, "Container host name", part="Hostname", short="h"),
+    _container("domainname", types.STRING, "Container NIS domain name", part="Domainname"),
+    _container("interactive", types.BOOL, "Keep STDIN open even if not attached", part="OpenStdin", short="i"),
+    _container("tty", types.BOOL, "Allocate a pseudo-TTY", part="Tty", short="t"),
+    _container(
         "init",
         types.BOOL,
         "Run an init inside the container that forwards signals and reaps processes",
         part="HostConfig.Init",
         since="1.25",
     ),
-    _inside(
+    _container(
         "read-only", types.BOOL, "Mount the container's root filesystem as read only", part="HostConfig.ReadonlyRootfs"
     ),
-    _inside("stop-signal", types.STRING, "Signal to stop the container", part="StopSignal", source=Source.SIGNAL),
-    _inside("stop-timeout", types.INT, "Timeout (in seconds) to stop a container", part="StopTimeout", since="1.25"),
-    _inside(
+    _container("stop-signal", types.STRING, "Signal to stop the container", part="StopSignal", source=Source.SIGNAL),
+    _container("stop-timeout", types.INT, "Timeout (in seconds) to stop a container", part="StopTimeout", since="1.25"),
+    _container(
         "cidfile",
         types.STRING,
         "Write the container ID to the file",
@@ -268,7 +271,7 @@ _FLAGS = (
 )
 _DETACH = Flag("detach", types.BOOL, "Run container in background and print container ID", Section.SENDING, short="d")
 _ALIASES = MappingProxyType({"net": "network", "net-alias": "network-alias", "dns-opt": "dns-option"})
-_ATTACH = _inside("attach", own.STREAM, "Attach to STDIN, STDOUT or STDERR", short="a", repeatable=True)
+_ATTACH = _container("attach", own.STREAM, "Attach to STDIN, STDOUT or STDERR", short="a", repeatable=True)
 _SIG_PROXY = Flag("sig-proxy", types.BOOL, "Proxy received signals to the process", Section.SENDING)
 CREATE = FlagTable((*_FLAGS, _ATTACH), _ALIASES, (CONTENT_TRUST, KERNEL_MEMORY))
 RUN = FlagTable((_DETACH, *_FLAGS), _ALIASES, (CONTENT_TRUST, KERNEL_MEMORY, _ATTACH, _SIG_PROXY, DETACH_KEYS))

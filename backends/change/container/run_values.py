@@ -20,7 +20,7 @@ from backends.change.spec import Spec
 _MAC = re.compile(r"[0-9a-fA-F]{2}(?:([:-])[0-9a-fA-F]{2})(?:\1[0-9a-fA-F]{2}){4}(?:(?:\1[0-9a-fA-F]{2}){2})?\Z")
 _RULE = re.compile(r"[acb] ([0-9]+|\*):([0-9]+|\*) [rwm]{1,3}\Z")
 #: A device as vendors of hardware name it: ``nvidia.com/gpu=all``.
-_VENDOR = re.compile(r"[A-Za-z][\w.-]*[A-Za-z0-9]/[A-Za-z][\w-]*[A-Za-z0-9]=[A-Za-z0-9][\w.:-]*\Z", re.ASCII)
+_CDI_DEVICE = re.compile(r"[A-Za-z][\w.-]*[A-Za-z0-9]/[A-Za-z][\w-]*[A-Za-z0-9]=[A-Za-z0-9][\w.:-]*\Z", re.ASCII)
 _MODE = re.compile(r"(?!.*(.).*\1)[rwm]+\Z")
 
 
@@ -38,13 +38,13 @@ def parse_volume(value: str) -> tuple[str, str]:
 def parse_bindings(value: str) -> list[tuple[str, Spec]]:
     """Ports of the container, ``80/tcp``, each with an address and port of the node."""
     if "=" in value:
-        found = {"protocol": "tcp", "published": "", "target": ""}
+        fields = {"protocol": "tcp", "published": "", "target": ""}
         for field in value.split(","):
-            key, given, text = field.partition("=")
-            if not given or not key:
+            key, separator, text = field.partition("=")
+            if not separator or not key:
                 raise BadValue(f"invalid publish opts format (should be name=value but got '{field}')")
-            found[key] = text
-        value = f"{found['published']}:{found['target']}/{found['protocol']}"
+            fields[key] = text
+        value = f"{fields['published']}:{fields['target']}/{fields['protocol']}"
     address, protocol, (first, last), hosts = short_port(value)
     low, high = hosts or (0, 0)
     bindings = []
@@ -64,7 +64,7 @@ def _exposed(value: str) -> list[str]:
 
 def _device(value: str) -> str | Spec:
     """A device of the node in the container; by a vendor's name it stays a text."""
-    if _VENDOR.match(value):
+    if _CDI_DEVICE.match(value):
         return value
     source, *rest = value.split(":")
     if not source or len(rest) > 2:
@@ -89,32 +89,32 @@ def _count(text: str) -> int:
 
 
 def _gpus(value: str) -> Spec:
-    found: Spec = {"Driver": "", "Count": 0, "DeviceIDs": None, "Capabilities": [["gpu"]], "Options": {}}
+    request: Spec = {"Driver": "", "Count": 0, "DeviceIDs": None, "Capabilities": [["gpu"]], "Options": {}}
     seen = set()
     for field in read_record(value):
-        key, given, text = field.partition("=")
-        key, text = (key, text) if given else ("count", key)
+        key, separator, text = field.partition("=")
+        key, text = (key, text) if separator else ("count", key)
         if key in seen:
             raise BadValue(f"gpu request key '{key}' can be specified only once")
         seen.add(key)
         if key == "count":
-            found["Count"] = _count(text)
+            request["Count"] = _count(text)
         elif key == "driver":
-            found["Driver"] = text
+            request["Driver"] = text
         elif key == "device":
-            found["DeviceIDs"] = text.split(",")
+            request["DeviceIDs"] = text.split(",")
         elif key == "capabilities":
-            found["Capabilities"] = [[*text.split(","), "gpu"]]
+            request["Capabilities"] = [[*text.split(","), "gpu"]]
         elif key == "options":
-            found["Options"] = dict(map(cut, read_record(text)))
+            request["Options"] = dict(map(cut, read_record(text)))
         else:
             raise BadValue(f"unexpected key '{key}' in '{field}'")
     if not seen & {"count", "device"}:
-        found["Count"] = 1
-    return found
+        request["Count"] = 1
+    return request
 
 
-def _of_device(key: str, read: Callable[[str], int], value: str) -> Spec:
+def _device_limit(key: str, read: Callable[[str], int], value: str) -> Spec:
     """``/dev/sda:100`` as a path and a number."""
     path, _, text = value.partition(":")
     if not path or ":" not in value:
@@ -131,29 +131,29 @@ def _of_device(key: str, read: Callable[[str], int], value: str) -> Spec:
 
 
 def _restart(value: str) -> Spec:
-    name, given, count = value.partition(":")
-    if given and not name:
+    name, separator, count = value.partition(":")
+    if separator and not name:
         raise BadValue("invalid restart policy format: no policy provided before colon")
     try:
-        times = numbers.parse_int(count, based=False) if count else 0
+        retries = numbers.parse_int(count, based=False) if count else 0
     except BadValue:
         raise BadValue("invalid restart policy format: maximum retry count must be an integer") from None
-    return {"Name": name, "MaximumRetryCount": times}
+    return {"Name": name, "MaximumRetryCount": retries}
 
 
-def _pair(separator: str, refused: str = "") -> Callable[[str], tuple[str, str]]:
+def _pair(separator: str, error_message: str = "") -> Callable[[str], tuple[str, str]]:
     def parse(value: str) -> tuple[str, str]:
-        if refused and separator not in value:
-            raise BadValue(refused)
+        if error_message and separator not in value:
+            raise BadValue(error_message)
         return cut(value, separator)
 
     return parse
 
 
-def _matching(pattern: re.Pattern[str], refused: str) -> Callable[[str], str]:
+def _matching(pattern: re.Pattern[str], error_message: str) -> Callable[[str], str]:
     def parse(value: str) -> str:
         if value and not pattern.match(value):
-            raise BadValue(refused.format(value))
+            raise BadValue(error_message.format(value))
         return value
 
     return parse
@@ -196,10 +196,10 @@ EXPOSE = ValueType("list", _exposed, str, "80, 53/udp or 8000-8010")
 DEVICE = ValueType("list", _device, str, "/dev/ttyUSB0 or /dev/sda:/dev/xvda:rwm")
 GPUS = ValueType("gpu-request", _gpus, str, "all, 2 or device=0")
 WEIGHT = ValueType(
-    "list", partial(_of_device, "Weight", partial(numbers.parse_uint, bits=16, based=False)), str, "/dev/sda:100"
+    "list", partial(_device_limit, "Weight", partial(numbers.parse_uint, bits=16, based=False)), str, "/dev/sda:100"
 )
-BYTE_RATE = ValueType("list", partial(_of_device, "Rate", numbers.parse_size), str, "/dev/sda:10mb")
-RATE = ValueType("list", partial(_of_device, "Rate", partial(numbers.parse_uint, based=False)), str, "/dev/sda:1000")
+BYTE_RATE = ValueType("list", partial(_device_limit, "Rate", numbers.parse_size), str, "/dev/sda:10mb")
+RATE = ValueType("list", partial(_device_limit, "Rate", partial(numbers.parse_uint, based=False)), str, "/dev/sda:1000")
 RESTART = ValueType("string", _restart, str, "no, always, unless-stopped, on-failure or on-failure:3")
 TMPFS = ValueType("list", _pair(":"), str, "/PATH or /PATH:size=64m")
 STORAGE = ValueType("list", _pair("=", "invalid storage option"), _show_pair, "KEY=VALUE")
@@ -207,5 +207,8 @@ SYSCTL = ValueType("map", _sysctl, _show_pair, "such as net.core.somaxconn=1024"
 MAC = ValueType("string", _mac, str, "such as 92:d0:c6:0a:29:33")
 RULE = ValueType("list", _matching(_RULE, "invalid device cgroup format '{}'"), str, "such as c 13:* rmw")
 NETWORK = ValueType(
-    "network", partial(parse_attachment, whole=True), show_attachment, "NAME or name=NAME,alias=ALIAS,ip=ADDRESS"
+    "network",
+    partial(parse_attachment, for_container=True),
+    show_attachment,
+    "NAME or name=NAME,alias=ALIAS,ip=ADDRESS",
 )

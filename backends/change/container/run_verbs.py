@@ -19,8 +19,8 @@ _BOTH: Mapping[str, Any] = MappingProxyType(
         "check": run_check.check,
         "undo": run_plan.undo,
         "needs": frozenset({Kind.CONTAINER}),
-        "look": run_compile.look,
-        "stays": run_compile.stays,
+        "look": run_compile.verify_write,
+        "stays": run_compile.describe_leftovers,
         "alone": True,
         "interspersed": False,
     }

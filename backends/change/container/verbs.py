@@ -23,10 +23,10 @@ from backends.change.container.requests import (
 )
 from backends.change.container.run_verbs import NEW
 from backends.change.names import find_container, node_of
-from backends.change.pruning import check_filters, complete, each, prunes
+from backends.change.plan_summary import UNDO_RECREATE, Undo
+from backends.change.pruning import check_filters, complete, delete_each, prunes
 from backends.change.request import Request
 from backends.change.steps import Compiled, Lookup
-from backends.change.story import ANEW, Undo
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
 
@@ -40,23 +40,25 @@ def _node(request: Request, snapshot: Snapshot) -> str | None:
 def _in(*states: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
     """Offers containers in these states."""
 
-    def suits(name: str, arguments: tuple[str, ...], snapshot: Snapshot) -> bool:
-        found = find_container(snapshot, name)
-        return found is None or found.state in states
+    def matches(name: str, arguments: tuple[str, ...], snapshot: Snapshot) -> bool:
+        container = find_container(snapshot, name)
+        return container is None or container.state in states
 
-    return suits
+    return matches
 
 
-async def _codes(request: ContainerWait, compiled: Compiled, answers: Sequence[Any], engine: Lookup) -> dict[str, str]:
+async def _exit_codes(
+    request: ContainerWait, compiled: Compiled, responses: Sequence[Any], engine: Lookup
+) -> dict[str, str]:
     return {
-        name: str(answer.get("StatusCode", "")) if isinstance(answer, dict) else ""
-        for name, answer in zip(request.names, answers, strict=False)
+        name: str(response.get("StatusCode", "")) if isinstance(response, dict) else ""
+        for name, response in zip(request.names, responses, strict=False)
     }
 
 
 #: All containers of one node: the same in each verb.
-_ONE: Mapping[str, Any] = MappingProxyType(
-    {"sources": (Source.CONTAINER,), "node": _node, "alone": True, "look": compile.look}
+_COMMON: Mapping[str, Any] = MappingProxyType(
+    {"sources": (Source.CONTAINER,), "node": _node, "alone": True, "look": compile.verify_write}
 )
 _PAUSED = frozenset({"paused"})
 _STOPPED = frozenset({"created", "exited", "dead", "removing"})
@@ -65,85 +67,85 @@ VERBS = (
     Verb(
         ContainerStart,
         "container start",
-        compile.acts("start"),
-        plan.acts("Start", "starts again, with the data it has", runs=False),
+        compile.action_compiler("start"),
+        plan.action_planner("Start", "starts again, with the data it has", needs_running=False),
         _NAMES,
         suits=_in("created", "exited", "dead"),
-        check=check.states(_PAUSED, "docker unpause lets it go on"),
+        check=check.state_check(_PAUSED, "docker unpause lets it go on"),
         undo=plan.undo_by(ContainerStop),
         done="started",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerStop,
         "container stop",
         compile.stop,
-        plan.acts("Stop", "stays stopped until you start it", plan.REPLACED, runs=True),
+        plan.action_planner("Stop", "stays stopped until you start it", plan.REPLACED, needs_running=True),
         _NAMES,
         suits=_in("running", "restarting", "paused"),
-        check=check.states(),
+        check=check.state_check(),
         undo=plan.undo_by(ContainerStart),
         done="stopped",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerRestart,
         "container restart",
         compile.restart,
-        plan.acts("Restart", "stops and starts again, with the data it has", plan.REPLACED),
+        plan.action_planner("Restart", "stops and starts again, with the data it has", plan.REPLACED),
         _NAMES,
-        check=check.states(),
+        check=check.state_check(),
         undo=lambda *_: Undo(note="nothing to undo: it runs as before"),
         done="restarted",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerKill,
         "container kill",
-        compile.acts("kill"),
+        compile.action_compiler("kill"),
         plan.kill,
         _NAMES,
         suits=_in("running", "paused"),
-        check=check.states(_STOPPED, "only a running container takes signals"),
+        check=check.state_check(_STOPPED, "only a running container takes signals"),
         undo=plan.undo_kill,
         done=lambda request, _: f"got {request.options.text('signal') or 'SIGKILL'}",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerPause,
         "container pause",
-        compile.acts("pause"),
-        plan.acts("Pause", "stands still: its processes do nothing, connections wait"),
+        compile.action_compiler("pause"),
+        plan.action_planner("Pause", "stands still: its processes do nothing, connections wait"),
         _NAMES,
         suits=_in("running"),
-        check=check.states(_PAUSED | _STOPPED, "only a running container can be paused"),
+        check=check.state_check(_PAUSED | _STOPPED, "only a running container can be paused"),
         undo=plan.undo_by(ContainerUnpause),
         done="paused",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerUnpause,
         "container unpause",
-        compile.acts("unpause"),
-        plan.acts("Unpause", "goes on where it was paused"),
+        compile.action_compiler("unpause"),
+        plan.action_planner("Unpause", "goes on where it was paused"),
         _NAMES,
         suits=_in("paused"),
-        check=check.states(_STOPPED | {"running"}, "only a paused one can go on"),
+        check=check.state_check(_STOPPED | {"running"}, "only a paused one can go on"),
         undo=plan.undo_by(ContainerPause),
         done="goes on",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerWait,
         "container wait",
         compile.wait,
-        plan.acts("Wait for", "is waited for until it stops; nothing is done to it"),
+        plan.action_planner("Wait for", "is waited for until it stops; nothing is done to it"),
         _NAMES,
         suits=_in("running", "paused", "restarting"),
-        check=check.states(),
-        prints=_codes,
+        check=check.state_check(),
+        prints=_exit_codes,
         done="has stopped",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerRemove,
@@ -152,9 +154,9 @@ VERBS = (
         plan.remove,
         _NAMES,
         check=check.remove,
-        undo=lambda *_: Undo(note=ANEW),
+        undo=lambda *_: Undo(note=UNDO_RECREATE),
         done="removed",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerRename,
@@ -165,7 +167,7 @@ VERBS = (
         check=check.rename,
         undo=plan.undo_rename,
         done=lambda request, _: f"is called {request.new_name} now",
-        **{**_ONE, "sources": (Source.CONTAINER, Source.NONE)},
+        **{**_COMMON, "sources": (Source.CONTAINER, Source.NONE)},
     ),
     Verb(
         ContainerUpdate,
@@ -176,18 +178,18 @@ VERBS = (
         check=check.update,
         undo=plan.undo_update,
         done="has its new limits",
-        **_ONE,
+        **_COMMON,
     ),
     Verb(
         ContainerPrune,
         "container prune",
         prunes("containers"),
         plan.prune,
-        undo=lambda *_: Undo(note=ANEW),
+        undo=lambda *_: Undo(note=UNDO_RECREATE),
         needs=frozenset({Kind.CONTAINER}),
         check=check_filters,
         complete=complete,
-        steps=each("containers", lambda *now: (one.id for one in plan.pruned(*now))),
+        steps=delete_each("containers", lambda *now: (one.id for one in plan.pruned(*now))),
         alone=True,
         done="pruned",
         since="1.25",

@@ -9,15 +9,15 @@ from types import MappingProxyType
 from typing import Any, ClassVar, Self
 
 from backends.change.cli import value_types as types
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
-from backends.change.cli.surroundings import Surroundings
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_data_name, find, not_found
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
-from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
 from backends.quoting import command_line
@@ -41,7 +41,7 @@ class DataCreate(Request):
 
     noun: ClassVar[str] = ""
     """``secret`` or ``config``."""
-    places = ("name", "file")
+    argument_fields = ("name", "file")
     subject = "name"
     name: str
     file: str = ""
@@ -66,11 +66,11 @@ class SecretCreate(DataCreate):
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
         driver, file = options.text("driver"), arguments[1:]
         if not driver and not any(file):
-            wanted = "the path of a file, - for standard input, or --driver"
-            raise refuse("secret file is required", "FILE", wanted)
+            expected = "the path of a file, - for standard input, or --driver"
+            raise refuse("secret file is required", "FILE", expected)
         if driver and any(file):
-            sentence = "When using secret driver secret data must be empty"
-            raise refuse(sentence, "FILE", "leave one of them out")
+            message = "When using secret driver secret data must be empty"
+            raise refuse(message, "FILE", "leave one of them out")
         return super().read(arguments, options)
 
 
@@ -100,10 +100,10 @@ class ConfigRemove(DataRemove):
     noun = "config"
 
 
-def content_of(request: DataCreate, around: Surroundings) -> bytes:
+def content_of(request: DataCreate, env: CommandEnvironment) -> bytes:
     """Reads the content of a new secret or config. Raises ``BadCommand`` where there is none or too much."""
     source = "The text" if request.content else "STDIN" if request.file == "-" else request.file
-    content = request.content or (around.read_input() if request.file == "-" else around.file(request.file, "FILE"))
+    content = request.content or (env.read_input() if request.file == "-" else env.file(request.file, "FILE"))
     if not content:
         raise refuse(f"error reading from {source}: data is empty", "FILE", "a file that is not empty")
     limit = LIMITS[request.noun]
@@ -113,12 +113,12 @@ def content_of(request: DataCreate, around: Surroundings) -> bytes:
     return content
 
 
-async def _create(request: DataCreate, recorder: Recorder, around: Surroundings) -> None:
+async def _create(request: DataCreate, recorder: Recorder, env: CommandEnvironment) -> None:
     if not request.name:
         raise refuse("A name is needed.", request.noun.upper(), "such as app_key")
     body: Spec = {"Name": request.name, "Labels": mapping(request.options.values("label"))}
     if request.file:
-        assign(body, "Data", base64.b64encode(content_of(request, around)).decode())
+        assign(body, "Data", base64.b64encode(content_of(request, env)).decode())
     driver, template = request.options.text("driver"), request.options.text("template-driver")
     assign(body, "Driver", {"Name": driver} if driver else None)
     assign(body, "Templating", {"Name": template} if template else None)
@@ -128,41 +128,41 @@ async def _create(request: DataCreate, recorder: Recorder, around: Surroundings)
 def _check_name(request: DataCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     flag = request.noun.upper()
     yield from check_data_name(request.name, flag)
-    things = snapshot.secrets if request.noun == "secret" else snapshot.configs
-    if any(thing.name == request.name for thing in things.values()):
+    existing = snapshot.secrets if request.noun == "secret" else snapshot.configs
+    if any(item.name == request.name for item in existing.values()):
         yield error(f"{request.noun} {request.name} already exists", flag, "another name")
 
 
-def _plan_create(request: DataCreate, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    return Story(f"Create {request.noun} {request.name}", ())
+def _plan_create(request: DataCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    return PlanSummary(f"Create {request.noun} {request.name}", ())
 
 
-def _check_there(request: DataRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
+def _check_removable(request: DataRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     kind, flag = Kind(request.noun), request.noun.upper()
     if kind not in snapshot.listed:
         return
     for name in request.names:
-        found = find(snapshot, kind, name)
-        if found is None:
+        item = find(snapshot, kind, name)
+        if item is None:
             yield not_found(snapshot, kind, name, flag)
-        elif users := relations(snapshot).users(found.key).services:
-            used = f"{found.name} is used by {listing([service.name for service in users])}, so it cannot be removed."
+        elif users := relations(snapshot).users(item.key).services:
+            used = f"{item.name} is used by {listing([service.name for service in users])}, so it cannot be removed."
             yield error(
                 used,
                 flag,
-                f"{command_line('docker service update', f'--{kind}-rm', found.name)} takes it off a service",
+                f"{command_line('docker service update', f'--{kind}-rm', item.name)} takes it off a service",
             )
 
 
-def _plan_remove(request: DataRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
+def _plan_remove(request: DataRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     lines = []
     for name in request.names:
-        thing = find(snapshot, Kind(request.noun), name)
-        if thing is not None:
-            users = [service.name for service in relations(snapshot).users(thing.key).services]
-            lines.append(f"{thing.name} is used by {listing(users)}." if users else f"No service uses {thing.name}.")
+        item = find(snapshot, Kind(request.noun), name)
+        if item is not None:
+            users = [service.name for service in relations(snapshot).users(item.key).services]
+            lines.append(f"{item.name} is used by {listing(users)}." if users else f"No service uses {item.name}.")
     lines.append("Its content is lost, and no service can be rolled back to it.")
-    return Story(f"Remove {request.noun} {listing(request.names)}", tuple(lines))
+    return PlanSummary(f"Remove {request.noun} {listing(request.names)}", tuple(lines))
 
 
 def _verbs(create: type[DataCreate], remove: type[DataRemove], file: str, since: str) -> tuple[Verb[Any], ...]:
@@ -187,7 +187,7 @@ def _verbs(create: type[DataCreate], remove: type[DataRemove], file: str, since:
             _plan_remove,
             f"{noun.upper()} [{noun.upper()}...]",
             (Source(noun),),
-            check=_check_there,
+            check=_check_removable,
             undo=lambda *_: Undo(note="none: its content is gone"),
             done="removed",
             since=since,

@@ -21,8 +21,8 @@ def next_name(name: str, taken: Container[str]) -> str:
     """Counts up the number that is the last part of a name, else adds ``_v2``: ``web_v3`` becomes ``web_v4``,
     ``nginx-2024-01`` becomes ``nginx-2024-02``. Goes on to the first name that is not taken."""
     while True:
-        found = _NUMBERED.fullmatch(name)
-        name = f"{found[1]}{int(found[2]) + 1:0{len(found[2])}}" if found is not None else f"{name}_v2"
+        match = _NUMBERED.fullmatch(name)
+        name = f"{match[1]}{int(match[2]) + 1:0{len(match[2])}}" if match is not None else f"{name}_v2"
         if name not in taken:
             return name
 
@@ -30,12 +30,12 @@ def next_name(name: str, taken: Container[str]) -> str:
 def references(spec: Spec, noun: str, name: str) -> list[dict[str, Any]]:
     """The references of a service's spec to a config or secret, each with its path, owner and mode."""
     part = CONFIGS if noun == "config" else SECRETS
-    found = nested(spec, *CONTAINER, f"{noun.capitalize()}s") or ()
-    return [one for one in found if one.get(part.name) == name and one.get("File") is not None]
+    entries = nested(spec, *CONTAINER, f"{noun.capitalize()}s") or ()
+    return [one for one in entries if one.get(part.name) == name and one.get("File") is not None]
 
 
-def moved(service: str, held: list[dict[str, Any]], noun: str, old: str, new: str) -> ServiceUpdate:
+def rotation_update(service: str, old_references: list[dict[str, Any]], noun: str, old: str, new: str) -> ServiceUpdate:
     """The update by which a service has another version in all places where it has the old one."""
     part = CONFIGS if noun == "config" else SECRETS
-    added = [part.show({**reference, part.name: new}) for reference in held]
+    added = [part.show({**reference, part.name: new}) for reference in old_references]
     return ServiceUpdate(name=service, options=OptionSet.of(UPDATE, {f"{noun}-rm": [old], f"{noun}-add": added}))

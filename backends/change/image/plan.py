@@ -8,17 +8,17 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.image_reference import registry_of, with_tag
 from backends.change.cli.platforms import canonical_platform, platform_name
-from backends.change.cli.surroundings import Surroundings
 from backends.change.diagnostic import Diagnostic, error
-from backends.change.image.prune import image_pruning, needed, service_images
+from backends.change.image.prune import image_pruning, reason_to_keep, service_images
 from backends.change.image.removal import (
     NO_SUCH_IMAGE,
     ImageRemoval,
     ImageStore,
     can_be_pulled,
-    held_by,
+    container_users,
     image_removal,
     own_images,
     pull_reference,
@@ -27,9 +27,9 @@ from backends.change.image.removal import (
 )
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.spec import nested
 from backends.change.steps import Compiled, Lookup
-from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext
 from backends.model import Image, Kind, Snapshot
 from backends.quoting import command_line
@@ -41,13 +41,13 @@ def on_node(snapshot: Snapshot) -> str:
     return f" on {snapshot.node_name(snapshot.node_id)}" if len(snapshot.nodes) > 1 else ""
 
 
-def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    name, there = with_tag(request.name), find_image(snapshot, request.name)
-    known = there is not None and "@" not in request.name
+def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    name, existing = with_tag(request.name), find_image(snapshot, request.name)
+    present = existing is not None and "@" not in request.name
     line = f"{request.node or snapshot.node_name(snapshot.node_id) or 'The engine'} asks {registry_of(name)} for it."
-    if known:
+    if present:
         line = "It is there. If the tag stands for another image by now, that one takes its name; running ones go on."
-    return Story(f"Pull {name}{on_node(snapshot)}", (line,))
+    return PlanSummary(f"Pull {name}{on_node(snapshot)}", (line,))
 
 
 def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -60,14 +60,14 @@ def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Und
     return Undo(ImageRemove(names=(with_tag(request.name),)))
 
 
-def tag(request: ImageTag, snapshot: Snapshot, compiled: Compiled | None) -> Story:
+def tag(request: ImageTag, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     target = with_tag(request.target)
     before, source = find_image(snapshot, target), find_image(snapshot, request.source)
     lines = [f"{request.source} is also called {target}."]
     if before is not None and source is not None and before.image_id != source.image_id:
         rest = [one for one in before.tags if one != target]
         lines.append(f"Another image loses that name, and {f'stays as {listing(rest)}' if rest else 'has none then'}.")
-    return Story(f"Tag {request.source} as {target}{on_node(snapshot)}", tuple(lines))
+    return PlanSummary(f"Tag {request.source} as {target}{on_node(snapshot)}", tuple(lines))
 
 
 def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -106,7 +106,7 @@ def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
     bases = {id for image in images.values() if image.image_id not in deleted_ids for id in image.ancestors}
     total = 0
     for image in deleted:
-        if image.image_id not in bases and not any(held_by(image, snapshot)):
+        if image.image_id not in bases and not any(container_users(image, snapshot)):
             inherited = next((images[id].size for id in image.ancestors if id in images), 0)
             total += image.size - inherited if inherited <= image.size else image.size
     if not total:
@@ -114,7 +114,7 @@ def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
     return f"Frees at most {size(total)}: layers that other images share stay."
 
 
-def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
+def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     title = f"Remove image {listing(request.names)}{on_node(snapshot)}"
     if _variants(request, snapshot):
         return _remove_platforms(title, request, snapshot)
@@ -130,7 +130,7 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
     listed = [image for image in removal.deleted if image.id in snapshot.images]
     specs = service_images(snapshot)
     for image in listed:
-        lines.append(f"Removes {image.name}: {needed(image, specs) or 'no service uses it'}.")
+        lines.append(f"Removes {image.name}: {reason_to_keep(image, specs) or 'no service uses it'}.")
         if len(image.tags) > 1:
             lines.append(f"{command_line('docker rmi', image.tags[-1])} would take that name alone.")
         if not can_be_pulled(image, snapshot):
@@ -139,27 +139,27 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
         lines.append(f"Also removes {plural(intermediate, 'untagged parent image')}.")
     if listed:
         lines.append(_freed(listed, snapshot))
-    return Story(title, tuple(dict.fromkeys(lines)))
+    return PlanSummary(title, tuple(dict.fromkeys(lines)))
 
 
-def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> Story:
+def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> PlanSummary:
     images = _named_images(request, snapshot)
     if not images and (Kind.IMAGE, snapshot.node_id) in snapshot.listed_on:
-        return Story(title, ())
-    variants, wanted = _variants(request, snapshot), set(map(platform_name, request.platforms))
+        return PlanSummary(title, ())
+    variants, platforms = _variants(request, snapshot), set(map(platform_name, request.platforms))
     lines = (
         f"Removes the content for {variants}, also from other images that share it. The names stay.",
         "Containers of that platform cannot be created until it is pulled or built again.",
     )
-    know, specs = list[str](), service_images(snapshot)
+    notes, specs = list[str](), service_images(snapshot)
     for image in images.values():
-        if image.platforms and wanted.issuperset(image.platforms):
-            users = " and ".join(filter(None, held_by(image, snapshot)))
-            reason = needed(image, specs) if not users else f"it is the image of {users}"
-            know.append(f"{image.name} has no other platform: it stays listed, but cannot be run.")
-            know += [f"{image.name} is still needed: {reason}."] if reason else []
-            know += [] if can_be_pulled(image, snapshot) else [_no_registry(image)]
-    return Story(title, lines, know=tuple(dict.fromkeys(know)))
+        if image.platforms and platforms.issuperset(image.platforms):
+            users = " and ".join(filter(None, container_users(image, snapshot)))
+            reason = reason_to_keep(image, specs) if not users else f"it is the image of {users}"
+            notes.append(f"{image.name} has no other platform: it stays listed, but cannot be run.")
+            notes += [f"{image.name} is still needed: {reason}."] if reason else []
+            notes += [] if can_be_pulled(image, snapshot) else [_no_registry(image)]
+    return PlanSummary(title, lines, cautions=tuple(dict.fromkeys(notes)))
 
 
 def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
@@ -169,7 +169,7 @@ def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
 
 
 async def read_platforms(
-    request: ImageRemove, snapshot: Snapshot, lookup: Lookup, around: Surroundings
+    request: ImageRemove, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImageRemove, Snapshot]:
     """``Verb.complete`` of ``rmi --platform``: listings do not tell which platforms of an image are present."""
     images = dict(snapshot.images)
@@ -191,15 +191,15 @@ def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) ->
     if _variants(request, snapshot):
         return Undo(note="none: each platform has to be pulled or built again")
     removal = _removal(request, snapshot)
-    staying = _losing_names(removal, snapshot)
+    untagged = _losing_names(removal, snapshot)
     deleted = [image for image in removal.deleted if image.id in snapshot.images]
-    if not deleted and not staying:
+    if not deleted and not untagged:
         return Undo()
     if not deleted:
-        if len(removal.untagged) == len(staying) == 1 and "@" not in removal.untagged[0]:
-            return Undo(ImageTag(source=staying[0].image_id, target=removal.untagged[0]))
+        if len(removal.untagged) == len(untagged) == 1 and "@" not in removal.untagged[0]:
+            return Undo(ImageTag(source=untagged[0].image_id, target=removal.untagged[0]))
         return Undo(note="none in one command: docker tag gives a name back")
-    if staying or len(deleted) > 1:
+    if untagged or len(deleted) > 1:
         return Undo(note="none: each has to be pulled or built again")
     source = pull_reference(deleted[0], snapshot)
     if not source:
@@ -235,19 +235,23 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
         yield error(f"{text} {reason}.", "IMAGE", "remove them, or add --force" if helps else "remove them first")
 
 
-def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
+def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     pruning = image_pruning(request, snapshot)
-    gone = pruning.removed
-    lines = [_freed(gone, snapshot) if gone else "Nothing to remove."]
-    lines += [f"Removes {image.name} ({size(image.size)})." for image in gone]
+    removed = pruning.removed
+    lines = [_freed(removed, snapshot) if removed else "Nothing to remove."]
+    lines += [f"Removes {image.name} ({size(image.size)})." for image in removed]
     lines += [f"Keeps {image.name}: {reason}." for image, reason in pruning.kept]
-    blind = gone and snapshot.in_swarm and Kind.SERVICE not in snapshot.listed
-    know = ("Services cannot be read here, so an image that a rollback needs may be among them.",) if blind else ()
-    title = f"Remove {plural(len(gone), 'unused image')}{on_node(snapshot)}"
-    return Story(title, tuple(lines), know=know)
+    services_unknown = removed and snapshot.in_swarm and Kind.SERVICE not in snapshot.listed
+    notes = (
+        ("Services cannot be read here, so an image that a rollback needs may be among them.",)
+        if services_unknown
+        else ()
+    )
+    title = f"Remove {plural(len(removed), 'unused image')}{on_node(snapshot)}"
+    return PlanSummary(title, tuple(lines), cautions=notes)
 
 
-def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
+def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     what = (
         "all build cache that no build uses"
         if request.options.flag("all")
@@ -258,5 +262,5 @@ def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled |
     if keep := request.options.text("keep-storage"):
         lines.append(f"It stops when the cache is down to {keep}.")
     ignored = {"label", "label!"} & request.filters.keys()
-    know = ("Build cache has no labels: the engine ignores label filters, so they keep nothing.",) if ignored else ()
-    return Story(f"Remove unused build cache{on_node(snapshot)}", tuple(lines), know=know)
+    notes = ("Build cache has no labels: the engine ignores label filters, so they keep nothing.",) if ignored else ()
+    return PlanSummary(f"Remove unused build cache{on_node(snapshot)}", tuple(lines), cautions=notes)

@@ -10,9 +10,9 @@ from types import MappingProxyType
 from msgspec.structs import replace as changed
 
 from backends.change import pruning
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.image_reference import with_tag
-from backends.change.cli.surroundings import Surroundings
-from backends.change.image.removal import ImageStore, held_by, own_images, repository, uses_containerd
+from backends.change.image.removal import ImageStore, container_users, own_images, repository, uses_containerd
 from backends.change.image.requests import ImagePrune
 from backends.change.spec import nested
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
@@ -54,7 +54,7 @@ def _keys(reference: str) -> set[str]:
     return {name if name != repository(name) else "", hexadecimal[1][:12] if hexadecimal else digest} - {""}
 
 
-def needed(image: Image, specs: ServiceImages) -> str:
+def reason_to_keep(image: Image, specs: ServiceImages) -> str:
     """Why an image stays although no container has it; empty where it may go."""
     keys = {key for reference in (image.image_id, *image.tags, *image.digests) for key in _keys(reference)}
     users = sorted({user for key in keys for user in specs.get(key, ())})
@@ -70,10 +70,10 @@ def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
     removed, references, kept = list[Image](), list[str](), list[tuple[Image, str]]()
     for image in sorted(selected(request, snapshot), key=lambda image: (-len(image.ancestors), -image.size)):
         id = image.image_id
-        if id in mounted or any(held_by(image, snapshot)):
+        if id in mounted or any(container_users(image, snapshot)):
             continue
         children = store.has_children(id)
-        if reason := needed(image, specs) or (children and f"it {children}"):
+        if reason := reason_to_keep(image, specs) or (children and f"it {children}"):
             kept.append((image, reason))
             continue
         removed.append(image)
@@ -101,8 +101,8 @@ def selected(request: ImagePrune, snapshot: Snapshot) -> list[Image]:
 
 def _mounted(snapshot: Snapshot, store: ImageStore) -> set[str]:
     """IDs of the images that containers have as ``--mount type=image``."""
-    own = (box for box in snapshot.containers.values() if box.node_id in ("", snapshot.node_id))
-    return {store.resolve(mount.name)[0] for box in own for mount in box.mounts if mount.type == "image"}
+    own = (container for container in snapshot.containers.values() if container.node_id in ("", snapshot.node_id))
+    return {store.resolve(mount.name)[0] for container in own for mount in container.mounts if mount.type == "image"}
 
 
 def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
@@ -114,7 +114,7 @@ def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
     """One ``DELETE`` for each name, or for the ID where there is none."""
     tail = "" if _prunes_parents(request, snapshot) else query(noprune="1")
     return tuple(
-        ApiCall("DELETE", f"/images/{image_segments(reference)}{tail}", may_lack=True)
+        ApiCall("DELETE", f"/images/{image_segments(reference)}{tail}", missing_ok=True)
         for reference in image_pruning(request, snapshot).references
     )
 
@@ -125,11 +125,11 @@ def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
 
 
 async def complete(
-    request: ImagePrune, snapshot: Snapshot, lookup: Lookup, around: Surroundings
+    request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
     """In the containerd store ``until`` counts from when each name was pulled or tagged, which only the engine knows.
     Images that it does not list as old enough, under all their names, are planned as of unknown age."""
-    request, snapshot = await pruning.complete(request, snapshot, lookup, around)
+    request, snapshot = await pruning.complete(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):
         return request, snapshot
     listed = await Recorder(lookup).list(f"/images/json{query(filters=filters(until=[*request.filters['until']]))}")

@@ -69,19 +69,21 @@ def uses_containerd(snapshot: Snapshot) -> bool:
     return snapshot.engine is not None and snapshot.engine.containerd_store
 
 
-def held_by(thing: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
+def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
     """The names of the running containers, and of the stopped ones, that have an image or a volume."""
     index = relations(snapshot)
-    if isinstance(thing, Image):
-        users = tuple(box for box in index.containers_on(thing.node_id) if box.image_id == thing.image_id)
+    if isinstance(resource, Image):
+        users = tuple(
+            container for container in index.containers_on(resource.node_id) if container.image_id == resource.image_id
+        )
     else:
-        users = index.users(thing.key).containers
+        users = index.users(resource.key).containers
     running, stopped = list[str](), list[str]()
-    for box in users:
-        task = snapshot.tasks.get(box.task_id)
-        unnamed = box.name.rpartition(".")[0] if box.task_id else box.name
+    for container in users:
+        task = snapshot.tasks.get(container.task_id)
+        unnamed = container.name.rpartition(".")[0] if container.task_id else container.name
         name = index.task_name(task) if task is not None else unnamed
-        (running if box.state in RUNNING else stopped).append(name or box.id[:12])
+        (running if container.state in RUNNING else stopped).append(name or container.id[:12])
     return listing(running), listing(stopped)
 
 
@@ -126,7 +128,7 @@ class ImageStore:
         image_id, name = self.resolve(reference)
         if not image_id:
             return NO_SUCH_IMAGE
-        return self._in_containerd(image_id, name) if self._containerd else self._in_classic(image_id, name)
+        return self._remove_containerd(image_id, name) if self._containerd else self._remove_classic(image_id, name)
 
     def resolve(self, reference: str) -> tuple[str, str]:
         """(image ID, name as the engine reads it). The name is empty for an ID; both are empty for no image."""
@@ -141,7 +143,7 @@ class ImageStore:
         matches = [image_id for image_id in self.names if image_id.startswith(prefix)]
         return (matches[0] if len(matches) == 1 else ""), ""
 
-    def _in_classic(self, image_id: str, name: str) -> str:
+    def _remove_classic(self, image_id: str, name: str) -> str:
         names = self.names[image_id]
         tags = [other for other in names if "@" not in other]
         single = len(tags) <= 1 and len(set(map(repository, names))) <= 1
@@ -170,7 +172,7 @@ class ImageStore:
             self._delete(parent)
         return ""
 
-    def _in_containerd(self, image_id: str, name: str) -> str:
+    def _remove_containerd(self, image_id: str, name: str) -> str:
         names = self.names[image_id]
         same = self._same_references(name or next(iter(names), ""), names)
         if name and len(same) < len(names):
@@ -213,7 +215,7 @@ class ImageStore:
             yield image_id
 
     def _in_use(self, image_id: str, only_running: bool = False) -> str:
-        running, stopped = held_by(self._images[image_id], self._snapshot)
+        running, stopped = container_users(self._images[image_id], self._snapshot)
         if running:
             return f"is used by {running}"
         return f"is used by {stopped}, stopped" if stopped and not only_running else ""

@@ -7,12 +7,12 @@ from dataclasses import dataclass, replace
 from urllib.parse import urlencode
 
 from backends.change.cli import value_types as types
+from backends.change.cli.environment import CommandEnvironment, newer
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section
 from backends.change.cli.image_reference import name_and_tag, reference_error
 from backends.change.cli.numbers import parse_duration
 from backends.change.cli.platforms import platform_json
-from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.image.removal import uses_containerd
 from backends.change.pruning import PRUNE, Prune, PruneFilter, parse_until, prune_query
 from backends.change.request import ManyNamed, OneNamed, Request
@@ -20,7 +20,7 @@ from backends.change.steps import Recorder, image_segments, query
 from backends.model import Kind, Snapshot
 
 #: Seconds that removing gigabytes may take.
-_LONG = 600.0
+_PRUNE_TIMEOUT = 600.0
 
 
 class ImagePull(OneNamed):
@@ -70,7 +70,7 @@ class ImageRemove(ManyNamed):
 class ImageTag(Request):
     """``docker image tag SOURCE TARGET``."""
 
-    places = ("source", "target")
+    argument_fields = ("source", "target")
     subject = "source"
     source: str
     target: str
@@ -103,44 +103,44 @@ class ImagePrune(Prune):
         return super().validate(snapshot)
 
 
-async def pull(request: ImagePull, recorder: Recorder, around: Surroundings) -> None:
+async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
     """The credentials for its registry go along."""
-    if wrong := reference_error(request.name):
-        raise refuse(wrong, "NAME", "such as nginx:1.28")
+    if problem := reference_error(request.name):
+        raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)
     every = request.options.flag("all-tags")
-    if every and request.name.partition("@")[0] != _bare(request.name):
+    if every and request.name.partition("@")[0] != _without_tag(request.name):
         raise refuse("tag can't be used with --all-tags/-a", "NAME", name)
     platform = request.options.text("platform")
-    given = {"fromImage": name, **({} if every else {"tag": tag}), **({"platform": platform} if platform else {})}
-    headers = {"X-Registry-Auth": await asyncio.to_thread(around.credentials, request.name)}
-    recorder.write("POST", f"/images/create{query(**given)}", headers=headers)
+    params = {"fromImage": name, **({} if every else {"tag": tag}), **({"platform": platform} if platform else {})}
+    headers = {"X-Registry-Auth": await asyncio.to_thread(env.credentials, request.name)}
+    recorder.write("POST", f"/images/create{query(**params)}", headers=headers)
 
 
-def _bare(text: str) -> str:
+def _without_tag(text: str) -> str:
     """The reference without its tag."""
     head, _, tag = text.rpartition(":")
     return text if not head or "/" in tag else head
 
 
-async def remove(request: ImageRemove, recorder: Recorder, around: Surroundings) -> None:
-    given = [(name, "1") for name, flag in (("force", "force"), ("noprune", "no-prune")) if request.options.flag(flag)]
-    given += [("platforms", value) for value in dict.fromkeys(map(platform_json, request.platforms))]
-    tail = f"?{urlencode(given)}" if given else ""
+async def remove(request: ImageRemove, recorder: Recorder, env: CommandEnvironment) -> None:
+    params = [(name, "1") for name, flag in (("force", "force"), ("noprune", "no-prune")) if request.options.flag(flag)]
+    params += [("platforms", value) for value in dict.fromkeys(map(platform_json, request.platforms))]
+    tail = f"?{urlencode(params)}" if params else ""
     for name in request.names:
         if not name.strip():
             raise refuse("invalid image name or ID: value is empty", "IMAGE", "the name of an image")
-        recorder.write("DELETE", f"/images/{image_segments(name)}{tail}", may_lack=request.options.flag("force"))
+        recorder.write("DELETE", f"/images/{image_segments(name)}{tail}", missing_ok=request.options.flag("force"))
 
 
-async def tag(request: ImageTag, recorder: Recorder, around: Surroundings) -> None:
-    for place, text in (("SOURCE_IMAGE", request.source), ("TARGET_IMAGE", request.target)):
-        if wrong := reference_error(text):
-            raise refuse(f'Error parsing reference: "{text}" is not a valid repository/tag: {wrong}', place)
+async def tag(request: ImageTag, recorder: Recorder, env: CommandEnvironment) -> None:
+    for argument, text in (("SOURCE_IMAGE", request.source), ("TARGET_IMAGE", request.target)):
+        if problem := reference_error(text):
+            raise refuse(f'Error parsing reference: "{text}" is not a valid repository/tag: {problem}', argument)
     if "@" in request.target:
         raise refuse("refusing to create a tag with a digest reference", "TARGET_IMAGE", "NAME:TAG")
-    name, given = name_and_tag(request.target)
-    recorder.write("POST", f"/images/{image_segments(request.source)}/tag{query(repo=name, tag=given)}")
+    name, target_tag = name_and_tag(request.target)
+    recorder.write("POST", f"/images/{image_segments(request.source)}/tag{query(repo=name, tag=target_tag)}")
 
 
 class BuilderPrune(Prune):
@@ -156,15 +156,15 @@ class BuilderPrune(Prune):
     accepted = (*Prune.accepted, "unused-for", "id", "parent", "type", "description", "inuse", "shared", "private")
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
-        checked, given = super().validate(snapshot), self.filters
-        if {"until", "unused-for"} <= given.keys():
+        checked, filter_values = super().validate(snapshot), self.filters
+        if {"until", "unused-for"} <= filter_values.keys():
             raise refuse('conflicting filters: "until" and "unused-for"', "filter", "give one of them")
-        for name in sorted(given.keys() - {"label", "label!"}):
-            if len(given[name]) > 1:
+        for name in sorted(filter_values.keys() - {"label", "label!"}):
+            if len(filter_values[name]) > 1:
                 raise refuse(f"filter '{name}' expects only one value", "filter", "give one of them")
-            if not given[name][0]:
+            if not filter_values[name][0]:
                 raise refuse(f"filter '{name}' has no value", "filter", "give one, or leave it out")
-        for age in given.get("until") or given.get("unused-for", ()):
+        for age in filter_values.get("until") or filter_values.get("unused-for", ()):
             checked = replace(checked, until=parse_until(age, snapshot))
             if newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else ""):
                 try:
@@ -174,8 +174,8 @@ class BuilderPrune(Prune):
         return checked
 
 
-async def prune_builds(request: BuilderPrune, recorder: Recorder, around: Surroundings) -> None:
+async def prune_builds(request: BuilderPrune, recorder: Recorder, env: CommandEnvironment) -> None:
     params = ["all=1" if request.options.flag("all") else "", prune_query(request).removeprefix("?")]
     if size := types.BYTES.parse(request.options.text("keep-storage", "0")):
         params.append(f"{'keep-storage' if newer('1.48', recorder.api_version) else 'reserved-space'}={size}")
-    recorder.write("POST", f"/build/prune?{'&'.join(filter(None, params))}".removesuffix("?"), limit=_LONG)
+    recorder.write("POST", f"/build/prune?{'&'.join(filter(None, params))}".removesuffix("?"), timeout=_PRUNE_TIMEOUT)

@@ -10,14 +10,14 @@ from backends.change.cli.flags import Source
 from backends.change.image import plan, prune, requests
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import node_of
+from backends.change.plan_summary import Undo
 from backends.change.pruning import check_filters, complete, prunes
-from backends.change.story import Undo
 from backends.change.verb import Verb
 from backends.model import Kind
 from backends.state.wording import plural
 
 #: What all of them have in common.
-_HERE: Mapping[str, Any] = MappingProxyType({"needs": frozenset({Kind.IMAGE, Kind.CONTAINER}), "alone": True})
+_COMMON: Mapping[str, Any] = MappingProxyType({"needs": frozenset({Kind.IMAGE, Kind.CONTAINER}), "alone": True})
 
 VERBS = (
     Verb(
@@ -28,7 +28,7 @@ VERBS = (
         "NAME[:TAG|@DIGEST]",
         (Source.IMAGE,),
         undo=plan.undo_pull,
-        **_HERE,
+        **_COMMON,
         done=lambda request, _: f"pulled{f' on {request.node}' if request.node else ''}",
     ),
     Verb(
@@ -41,7 +41,7 @@ VERBS = (
         check=plan.check_remove,
         complete=plan.read_platforms,
         undo=plan.undo_remove,
-        **_HERE,
+        **_COMMON,
         node=lambda request, snapshot: node_of(snapshot, Kind.IMAGE, request.names),
         done="removed",
     ),
@@ -53,7 +53,7 @@ VERBS = (
         "SOURCE_IMAGE[:TAG] TARGET_IMAGE[:TAG]",
         (Source.IMAGE, Source.NONE),
         undo=plan.undo_tag,
-        **_HERE,
+        **_COMMON,
         node=lambda request, snapshot: node_of(snapshot, Kind.IMAGE, (request.source,)),
         done=lambda request, _: f"is also called {request.target}",
         interspersed=False,
@@ -67,7 +67,7 @@ VERBS = (
         check=check_filters,
         complete=prune.complete,
         steps=prune.steps,
-        **_HERE,
+        **_COMMON,
         done=lambda _, compiled: f"clean-up: {plural(len(compiled.writes), 'name')} removed",
         since="1.25",
     ),
@@ -81,6 +81,6 @@ VERBS = (
         complete=complete,
         done="cache pruned",
         since="1.39",
-        **_HERE,
+        **_COMMON,
     ),
 )

@@ -12,7 +12,7 @@ from backends.state.relations import relations
 from backends.state.wording import listing, plural
 
 #: Addresses that are walked through at most to find free ones.
-_WALK = 65_536
+_MAX_SCAN = 65_536
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +20,7 @@ class AddressChoice:
     """An address and what is to be said of it."""
 
     address: str
-    words: str
+    description: str
     free: bool = True
 
 
@@ -31,39 +31,39 @@ def subnets_of(network: Network, version: int) -> tuple[Subnet, ...]:
 
 def holders_of_addresses(network: Network, snapshot: Snapshot) -> Mapping[str, str]:
     """Maps each address in use to its holder: ``webapp1.3 on worker-2``, ``the gateway``."""
-    known = relations(snapshot)
-    found: dict[str, str] = {}
+    index = relations(snapshot)
+    holders: dict[str, str] = {}
     for config in network.ipam.configs:
         gateway = config.gateway.partition("/")[0]
         if not gateway and config.subnet:
             gateway = _first(config.subnet)
-        found.setdefault(gateway, "the gateway")
+        holders.setdefault(gateway, "the gateway")
         for name, address in config.aux.items():
-            found.setdefault(address.partition("/")[0], f"reserved for {name}")
-    for service in known.services_on(network):
+            holders.setdefault(address.partition("/")[0], f"reserved for {name}")
+    for service in index.services_on(network):
         for vip in service.virtual_ips:
             if vip.network_id == network.id:
-                found.setdefault(vip.address.partition("/")[0], f"the virtual IP of {service.name}")
-    for task in known.tasks_in(network.id):
+                holders.setdefault(vip.address.partition("/")[0], f"the virtual IP of {service.name}")
+    for task in index.tasks_in(network.id):
         if task.is_over:
             continue
         container = snapshot.containers.get(task.container_id)
-        name = known.task_name(task) if task.service_id else container.name if container else "a container"
+        name = index.task_name(task) if task.service_id else container.name if container else "a container"
         for attached in task.networks:
             if attached.network_id == network.id:
                 for address in attached.addresses:
-                    found.setdefault(address.partition("/")[0], f"{name}{_on(task.node_id, snapshot)}")
-    for container in known.containers_in(network):
-        held = known.attachment(container, network)
-        for address in (held.ipv4, held.ipv6) if held is not None else ():
-            found.setdefault(address.partition("/")[0], f"{container.name}{_on(container.node_id, snapshot)}")
-    for end in network.endpoints:
-        balancer = end.name.startswith("lb-") or end.name.endswith("-endpoint")
-        who = "the load balancer" if balancer and not end.container_id else end.name or "an endpoint"
-        for address in (end.ipv4, end.ipv6):
-            found.setdefault(address.partition("/")[0], f"{who}{_on(end.node_id, snapshot)}")
-    found.pop("", None)
-    return found
+                    holders.setdefault(address.partition("/")[0], f"{name}{_on(task.node_id, snapshot)}")
+    for container in index.containers_in(network):
+        attachment = index.attachment(container, network)
+        for address in (attachment.ipv4, attachment.ipv6) if attachment is not None else ():
+            holders.setdefault(address.partition("/")[0], f"{container.name}{_on(container.node_id, snapshot)}")
+    for endpoint in network.endpoints:
+        balancer = endpoint.name.startswith("lb-") or endpoint.name.endswith("-endpoint")
+        who = "the load balancer" if balancer and not endpoint.container_id else endpoint.name or "an endpoint"
+        for address in (endpoint.ipv4, endpoint.ipv6):
+            holders.setdefault(address.partition("/")[0], f"{who}{_on(endpoint.node_id, snapshot)}")
+    holders.pop("", None)
+    return holders
 
 
 def _first(text: str) -> str:
@@ -84,7 +84,7 @@ def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
             yield subnet, pool
 
 
-def end_of(address: object, subnet: Subnet) -> str:
+def reserved_kind(address: object, subnet: Subnet) -> str:
     """``network`` or ``broadcast`` for the two addresses of an IPv4 subnet that nobody can have; empty for others."""
     if subnet.version == 6 or subnet.prefixlen > 30:
         return ""
@@ -94,15 +94,15 @@ def end_of(address: object, subnet: Subnet) -> str:
 def free_addresses(network: Network, snapshot: Snapshot, version: int, count: int) -> tuple[str, ...]:
     """The next free ones in order, at most ``count``."""
     held = holders_of_addresses(network, snapshot)
-    found: list[str] = []
+    addresses: list[str] = []
     for subnet, pool in _pools(network, version):
         for number, address in enumerate(pool):
-            if number > _WALK or len(found) == count:
+            if number > _MAX_SCAN or len(addresses) == count:
                 break
-            edge = end_of(address, subnet) or (version == 6 and address == subnet[0])
+            edge = reserved_kind(address, subnet) or (version == 6 and address == subnet[0])
             if not edge and str(address) not in held:
-                found.append(str(address))
-    return tuple(found)
+                addresses.append(str(address))
+    return tuple(addresses)
 
 
 def far_address(network: Network, snapshot: Snapshot) -> str:
@@ -120,7 +120,7 @@ def far_address(network: Network, snapshot: Snapshot) -> str:
 
 
 def choices(
-    network: Network, snapshot: Snapshot, typed: str, version: int = 4, most: int = 5
+    network: Network, snapshot: Snapshot, typed: str, version: int = 4, limit: int = 5
 ) -> tuple[AddressChoice, ...]:
     """Completes an address: free ones that begin with the typed text, and one in use, with its holder.
     Without text the next free one comes first."""
@@ -136,7 +136,7 @@ def choices(
     offered += [AddressChoice(a, held[a], free=False) for a in exact or taken[-1:]]
     if not offered and _fits(typed, network, version):
         offered.append(AddressChoice(typed, "free"))
-    return tuple(offered[:most])
+    return tuple(offered[:limit])
 
 
 def _numeric(text: str) -> int:
@@ -154,25 +154,25 @@ def _fits(text: str, network: Network, version: int) -> bool:
     return any(address in subnet for subnet in subnets_of(network, version))
 
 
-def problem_of(text: str, version: int, network: Network) -> tuple[str, str]:
+def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:
     """(why an address cannot be one of a network, what would be right); empty where it can be."""
     own = subnets_of(network, version)
-    right = f"an IPv{version} address of {listing([str(s) for s in own])}" if own else f"an IPv{version} address"
+    hint = f"an IPv{version} address of {listing([str(s) for s in own])}" if own else f"an IPv{version} address"
     try:
         address = ip_address(text)
     except ValueError:
-        return f"{text} is not an address.", right
+        return f"{text} is not an address.", hint
     if address.version != version:
         return f"{text} is an IPv{address.version} address.", f"an IPv{version} address"
     if not own and network.subnets:
         return f"{network.name} has no IPv{version} subnet.", "leave it empty"
     if own and not any(address in subnet for subnet in own):
         return f"{text} is not in {listing([str(s) for s in own])}.", f"an address of {own[0]}"
-    ends = (f"{text} is the {end} address of {subnet}." for subnet in own if (end := end_of(address, subnet)))
-    return next(((sentence, right) for sentence in ends), ("", ""))
+    ends = (f"{text} is the {end} address of {subnet}." for subnet in own if (end := reserved_kind(address, subnet)))
+    return next(((message, hint) for message in ends), ("", ""))
 
 
-def room(network: Network, snapshot: Snapshot) -> str:
+def describe_capacity(network: Network, snapshot: Snapshot) -> str:
     """``244 of 253 free``; empty where that is not known."""
     use = relations(snapshot).addresses(network)
     if use.size is None:

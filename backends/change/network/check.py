@@ -8,7 +8,7 @@ from ipaddress import ip_address
 from backends.change.diagnostic import Diagnostic, Severity, error, note, warning
 from backends.change.names import check_name, find_container, find_network, matching, not_found, unknown
 from backends.change.network import subnets
-from backends.change.network.addresses import end_of, free_addresses, holders_of_addresses, problem_of
+from backends.change.network.addresses import address_problem, free_addresses, holders_of_addresses, reserved_kind
 from backends.change.network.compile import strings
 from backends.change.network.driver_options import (
     BUILT_IN,
@@ -21,7 +21,7 @@ from backends.change.network.driver_options import (
     value_problem,
 )
 from backends.change.network.requests import NetworkConnect, NetworkCreate, NetworkDisconnect, NetworkRemove
-from backends.change.network.subnets import Route, Subnet
+from backends.change.network.subnets import Subnet, SubnetRoute
 from backends.change.network.users import PREDEFINED
 from backends.change.spec import mapping
 from backends.change.verb import CheckContext
@@ -37,54 +37,54 @@ def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) ->
     """A new network."""
     options = request.options
     driver = options.text("driver", "bridge")
-    of_swarm = driver in _SWARM_DRIVERS or options.text("scope") == "swarm"
-    yield from _name(request.name, of_swarm, snapshot)
-    yield from _driver(driver, of_swarm, snapshot)
+    swarm_scope = driver in _SWARM_DRIVERS or options.text("scope") == "swarm"
+    yield from _name(request.name, swarm_scope, snapshot)
+    yield from _driver(driver, swarm_scope, snapshot)
     yield from _ingress(request, snapshot)
-    yield from _subnets(request, snapshot, context.routes, of_swarm)
+    yield from _subnets(request, snapshot, context.routes, swarm_scope)
     yield from _gateways(request)
     yield from _options(request, driver)
-    yield from _plan(request, driver)
+    yield from _config_only(request, driver)
     if options.text("config-from"):
         source = relations(snapshot).network(options.text("config-from"))
         if source is None and Kind.NETWORK in snapshot.listed:
-            sentence = f"There is no config-only network {options.text('config-from')}."
-            yield error(sentence, "config-from", "a network created with --config-only on each node")
+            message = f"There is no config-only network {options.text('config-from')}."
+            yield error(message, "config-from", "a network created with --config-only on each node")
         elif source is not None and not source.config_only:
-            sentence = f"{source.name} is not a config-only network."
-            yield error(sentence, "config-from", "a network created with --config-only")
+            message = f"{source.name} is not a config-only network."
+            yield error(message, "config-from", "a network created with --config-only")
     if driver == "bridge" and "attachable" in options:
         yield note("Containers can always be connected to a bridge: --attachable is for overlays.", "attachable")
 
 
-def may_name(name: str) -> bool:
+def is_valid_name(name: str) -> bool:
     """Tells whether a name is valid for a new swarm network, whether or not it is taken."""
     return not any(check_name(name, "")) and name not in PREDEFINED
 
 
-def _name(name: str, of_swarm: bool, snapshot: Snapshot) -> Iterator[Diagnostic]:
+def _name(name: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diagnostic]:
     if not name.strip():
         yield error("invalid name: name is empty", "NETWORK", "such as front")
     elif name in PREDEFINED:
         yield error(f"operation is not permitted on predefined {name} network", "NETWORK", "another name")
     elif any(n.name == name and n.node_id in ("", snapshot.node_id) for n in snapshot.networks.values()):
         yield error(f"network with name {name} already exists", "NETWORK", "another name")
-    elif of_swarm:
+    elif swarm_scope:
         yield from check_name(name, "NETWORK")
 
 
-def _driver(driver: str, of_swarm: bool, snapshot: Snapshot) -> Iterator[Diagnostic]:
+def _driver(driver: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diagnostic]:
     engine = snapshot.engine
     if engine is not None and driver not in (*BUILT_IN, *SINGLE, *engine.network_plugins):
-        sentence = f'plugin "{driver}" not found: the engine would look for it for 15 s.'
-        yield error(sentence, "driver", listing(sorted(set(engine.network_plugins) - set(SINGLE)), 8))
+        message = f'plugin "{driver}" not found: the engine would look for it for 15 s.'
+        yield error(message, "driver", listing(sorted(set(engine.network_plugins) - set(SINGLE)), 8))
     if driver in SINGLE:
         yield error(f'only one instance of "{driver}" network is allowed', "driver", "use the existing one")
-    if not of_swarm or engine is None:
+    if not swarm_scope or engine is None:
         return
     if not snapshot.in_swarm:
-        sentence = "This node is not a swarm manager, which swarm networks need."
-        yield error(sentence, "driver", "start a swarm first with docker swarm init")
+        message = "This node is not a swarm manager, which swarm networks need."
+        yield error(message, "driver", "start a swarm first with docker swarm init")
     elif not snapshot.is_manager:
         yield error("Cannot create a multi-host network from a worker node.", "driver", "create it from a manager node")
 
@@ -99,24 +99,24 @@ def _ingress(request: NetworkCreate, snapshot: Snapshot) -> Iterator[Diagnostic]
         yield error("The ingress network is an overlay.", "driver", "overlay")
     present = next((n for n in snapshot.networks.values() if n.ingress), None)
     if present is not None:
-        sentence = f"There is already an ingress network: {present.name}."
-        yield error(sentence, "ingress", f"{command_line('docker network rm', present.name)} first")
+        message = f"There is already an ingress network: {present.name}."
+        yield error(message, "ingress", f"{command_line('docker network rm', present.name)} first")
 
 
 def _subnets(
-    request: NetworkCreate, snapshot: Snapshot, routes: Sequence[Route], of_swarm: bool
+    request: NetworkCreate, snapshot: Snapshot, routes: Sequence[SubnetRoute], swarm_scope: bool
 ) -> Iterator[Diagnostic]:
     options = request.options
     overlay = options.text("driver", "bridge") == "overlay"
     # A configuration takes no addresses itself, and may be of a LAN that its node is on.
-    used = subnets.taken(snapshot, routes) if not options.flag("config-only") else ()
-    given = strings(options, "subnet")
-    if not given and not options.flag("config-only") and not options.text("config-from"):
+    used = subnets.used_subnets(snapshot, routes) if not options.flag("config-only") else ()
+    requested = strings(options, "subnet")
+    if not requested and not options.flag("config-only") and not options.text("config-from"):
         if options.text("driver") in ("macvlan", "ipvlan"):
-            sentence = "Without a subnet it gets addresses that its parent's network does not know."
-            yield warning(sentence, "subnet", "that of the parent's network")
-        yield from _pool(overlay, of_swarm, snapshot, used)
-    for text in given:
+            message = "Without a subnet it gets addresses that its parent's network does not know."
+            yield warning(message, "subnet", "that of the parent's network")
+        yield from _pool(overlay, swarm_scope, snapshot, used)
+    for text in requested:
         subnet = subnets.read(text)
         if subnet is None:
             yield error(f"invalid subnet {text}: it is not in CIDR form", "subnet", "such as 10.20.0.0/24")
@@ -139,48 +139,50 @@ def _subnets(
                 ip_address(text.partition("/")[0])
             except ValueError:
                 yield error(f"{text} is not an address.", flag, "10.20.0.1" if flag == "gateway" else "10.20.0.128/25")
-    if options.flag("ipv6") and given and all(":" not in text for text in given):
-        sentence = "IPv6 is on, and no IPv6 subnet is given: older engines refuse that."
-        yield warning(sentence, "ipv6", "add --subnet 2001:db8:1::/64")
+    if options.flag("ipv6") and requested and all(":" not in text for text in requested):
+        message = "IPv6 is on, and no IPv6 subnet is given: older engines refuse that."
+        yield warning(message, "ipv6", "add --subnet 2001:db8:1::/64")
 
 
-def _pool(overlay: bool, of_swarm: bool, snapshot: Snapshot, used: Sequence[subnets.Taken]) -> Iterator[Diagnostic]:
+def _pool(
+    overlay: bool, swarm_scope: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
+) -> Iterator[Diagnostic]:
     """Without a subnet the engine takes the next of its pools."""
-    if (of_swarm and not overlay) or Kind.NETWORK not in snapshot.listed:
+    if (swarm_scope and not overlay) or Kind.NETWORK not in snapshot.listed:
         return
     own = [t for t in used if t.network is None or overlay == t.network.is_swarm]
-    left = subnets.free(own, subnets.pools(snapshot, overlay), 1)
+    left = subnets.free_subnets(own, subnets.pools(snapshot, overlay), 1)
     if left:
         return
     if overlay:
-        sentence = "The swarm's address pools are used up: it would be created, but its tasks would stay New forever."
-        yield error(sentence, "subnet", "add a --subnet outside the pools, or remove unused networks")
+        message = "The swarm's address pools are used up: it would be created, but its tasks would stay New forever."
+        yield error(message, "subnet", "add a --subnet outside the pools, or remove unused networks")
     else:
         yield error("all predefined address pools have been fully subnetted", "subnet", "add a --subnet")
 
 
 def _overlaps(
-    subnet: Subnet, request: NetworkCreate, overlay: bool, snapshot: Snapshot, used: Sequence[subnets.Taken]
+    subnet: Subnet, request: NetworkCreate, overlay: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
-    found = list(_overlapped(subnet, request, overlay, snapshot, used))
-    worst = max((one.severity for one in found), default=None)
+    diagnostics = list(_overlapped(subnet, request, overlay, snapshot, used))
+    worst = max((one.severity for one in diagnostics), default=None)
     # A single error is enough; of warnings show two.
-    yield from [one for one in found if one.severity is worst][: 1 if worst is Severity.ERROR else 2]
+    yield from [one for one in diagnostics if one.severity is worst][: 1 if worst is Severity.ERROR else 2]
 
 
 def _overlapped(
-    subnet: Subnet, request: NetworkCreate, overlay: bool, snapshot: Snapshot, used: Sequence[subnets.Taken]
+    subnet: Subnet, request: NetworkCreate, overlay: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
-    offered = listing(offers(subnet, snapshot, used, overlay))
+    offered = listing(suggest_subnets(subnet, snapshot, used, overlay))
     parent = parent_of(request)
     for other in subnets.overlapping(subnet, used):
-        same = f"{subnet} overlaps {other.subnet} of {other.what}"
+        same = f"{subnet} overlaps {other.subnet} of {other.used_by}"
         if other.network is None:
             if parent and other.interface == parent:
                 continue  # macvlan and ipvlan are on the network of their parent
             # A bridge is on this node only: its route there takes the place of the one that was.
-            of_nodes = overlay or any(route.node_id == snapshot.node_id for route in other.routes)
-            if of_nodes and _holds_nodes(other, snapshot):
+            affects_swarm = overlay or any(route.node_id == snapshot.node_id for route in other.routes)
+            if affects_swarm and _holds_nodes(other, snapshot):
                 yield error(f"{same}: nodes would lose contact with each other.", "subnet", offered)
             else:
                 yield warning(f"{same}: hosts behind it would become unreachable.", "subnet", offered)
@@ -192,7 +194,7 @@ def _overlapped(
             yield warning(f"{same}: containers on both could not reach one of them.", "subnet", offered)
 
 
-def _holds_nodes(other: subnets.Taken, snapshot: Snapshot) -> bool:
+def _holds_nodes(other: subnets.UsedSubnet, snapshot: Snapshot) -> bool:
     """Tells whether nodes of the swarm reach each other through a route."""
     for node in snapshot.nodes.values():
         try:
@@ -210,13 +212,15 @@ def parent_of(request: NetworkCreate) -> str:
     return mapping(request.options.values("opt")).get(PARENT, "")
 
 
-def offers(subnet: Subnet | None, snapshot: Snapshot, used: Sequence[subnets.Taken], overlay: bool) -> tuple[str, ...]:
+def suggest_subnets(
+    subnet: Subnet | None, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet], overlay: bool
+) -> tuple[str, ...]:
     """Subnets that are free, as large as the one that is meant, beside it first; else the next of the pools."""
-    among = subnets.pools(snapshot, overlay) if subnet is None else _alike(subnet, snapshot, overlay)
-    return subnets.free(used, among)
+    among = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
+    return subnets.free_subnets(used, among)
 
 
-def _alike(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
+def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
     """Ranges to search for other subnets: beside the one given, then the pools."""
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)
@@ -230,35 +234,35 @@ def _alike(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str
 def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
     if request.options.flag("config-only"):
         return  # it may be for any driver
-    given = mapping(request.options.values("opt"))
-    known = options_of(driver)
-    for key, value in given.items():
+    driver_opts = mapping(request.options.values("opt"))
+    known_options = options_of(driver)
+    for key, value in driver_opts.items():
         option = option_of(driver, key)
         if option is not None:
             problem = value_problem(option, value)
             if problem:
-                takes = option.takes if option.key != MTU else "a number from 68 to 65535, such as 1400"
-                yield error(problem, "opt", takes, key)
+                expected = option.accepts if option.key != MTU else "a number from 68 to 65535, such as 1400"
+                yield error(problem, "opt", expected, key)
         elif key == ENCRYPTED:
             yield warning("Only overlays can be encrypted.", "opt", "leave encrypted out", key)
-        elif known:
-            sentence = f"The driver {driver} has no known option {key}."
-            close = next((one.key for one in known if key and key.lower() in one.key), "")
-            yield warning(sentence, "opt", f"did you mean {close}?" if close else f"such as {known[0].key}", key)
-    if driver in ("macvlan", "ipvlan") and PARENT not in given and not request.options.text("config-from"):
-        sentence = "Without a parent interface it reaches nothing outside the node."
-        yield warning(sentence, "opt", f"parent=eth0 for {driver}", PARENT)
+        elif known_options:
+            message = f"The driver {driver} has no known option {key}."
+            close = next((one.key for one in known_options if key and key.lower() in one.key), "")
+            yield warning(message, "opt", f"did you mean {close}?" if close else f"such as {known_options[0].key}", key)
+    if driver in ("macvlan", "ipvlan") and PARENT not in driver_opts and not request.options.text("config-from"):
+        message = "Without a parent interface it reaches nothing outside the node."
+        yield warning(message, "opt", f"parent=eth0 for {driver}", PARENT)
 
 
-def _plan(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
+def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
     """A configuration for others, and a network that is made from one."""
     options = request.options
     if options.flag("config-only"):
         wide = [flag for flag in ("ingress", "internal", "attachable") if options.flag(flag)]
         wide += ["scope"] if options.text("scope") == "swarm" else []
         for flag in wide:
-            sentence = "A config-only network only describes a network on its node."
-            yield error(sentence, flag, f"--{flag} belongs to the network created from it")
+            message = "A config-only network only describes a network on its node."
+            yield error(message, flag, f"--{flag} belongs to the network created from it")
         if options.text("config-from"):
             yield error(
                 "A config-only network cannot be created from another one.", "config-from", "leave one of them out"
@@ -268,20 +272,20 @@ def _plan(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
             if flag in options:
                 yield error("The configuration it is created from already sets this.", flag, f"leave --{flag} out")
     elif options.text("scope") == "swarm" and driver in ("bridge", "macvlan", "ipvlan"):
-        sentence = f"A {driver} network of the swarm is created on each node from a config-only network there."
-        yield warning(sentence, "scope", "--config-from, with a network created with --config-only on each node")
+        message = f"A {driver} network of the swarm is created on each node from a config-only network there."
+        yield warning(message, "scope", "--config-from, with a network created with --config-only on each node")
 
 
 def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
     """Addresses of a subnet that nobody can have."""
-    given = [subnet for subnet in map(subnets.read, strings(request.options, "subnet")) if subnet is not None]
+    requested = [subnet for subnet in map(subnets.read, strings(request.options, "subnet")) if subnet is not None]
     for text in strings(request.options, "gateway"):
         try:
             address = ip_address(text)
         except ValueError:
             continue
-        for subnet in given:
-            if end := end_of(address, subnet):
+        for subnet in requested:
+            if end := reserved_kind(address, subnet):
                 yield error(f"{text} is the {end} address of {subnet}.", "gateway", str(subnet[1]))
 
 
@@ -297,27 +301,25 @@ def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) 
             f"A container cannot be connected to {network.name}, only created on it.", "NETWORK", "another network"
         )
     if network.is_swarm and not network.attachable:
-        sentence = f"network {network.name} not manually attachable"
-        yield error(sentence, "NETWORK", "a network created with --attachable, or a service on it")
+        message = f"network {network.name} not manually attachable"
+        yield error(message, "NETWORK", "a network created with --attachable, or a service on it")
     if container is not None:
-        yield from _of_container(container, network, snapshot)
+        yield from _check_container(container, network, snapshot)
     yield from _addresses(request, network, snapshot)
 
 
-def _of_container(container: Container, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
+def _check_container(container: Container, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
     if relations(snapshot).attachment(container, network) is not None:
-        sentence = f"{container.name} is already on {network.name}"
+        message = f"{container.name} is already on {network.name}"
         yield error(
-            f"{sentence}.",
+            f"{message}.",
             "CONTAINER",
             f"{command_line('docker network disconnect', network.name, container.name)} first",
         )
     if container.network_mode in ("host", "none") or container.network_mode.startswith("container:"):
-        sentence = (
-            f"{container.name} shares the network of {container.network_mode.replace('container:', 'container ')}"
-        )
+        message = f"{container.name} shares the network of {container.network_mode.replace('container:', 'container ')}"
         yield error(
-            f"{sentence} and cannot be connected to another.", "CONTAINER", "a container with a network of its own"
+            f"{message} and cannot be connected to another.", "CONTAINER", "a container with a network of its own"
         )
     if container.service_name:
         yield warning(
@@ -326,8 +328,8 @@ def _of_container(container: Container, network: Network, snapshot: Snapshot) ->
             command_line("docker service update --network-add", network.name, container.service_name),
         )
     if container.state not in ("running", "paused"):
-        sentence = f"{container.name} is {container.state}: any network is accepted now, and may fail when it starts."
-        yield warning(sentence, "CONTAINER", "start it first")
+        message = f"{container.name} is {container.state}: any network is accepted now, and may fail when it starts."
+        yield warning(message, "CONTAINER", "start it first")
 
 
 def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
@@ -338,9 +340,9 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
         text = options.text(flag)
         if not text:
             continue
-        problem, right = problem_of(text, version, network)
+        problem, hint = address_problem(text, version, network)
         if problem:
-            yield error(problem, flag, right)
+            yield error(problem, flag, hint)
         elif text in held:
             following = free_addresses(network, snapshot, version, 1)
             instead = f"{following[0]}, the next free one" if following else "none to get the next free one"
@@ -389,15 +391,15 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckCon
     if network is None or container is None:
         return
     if relations(snapshot).attachment(container, network) is None:
-        sentence = f"container {container.name} is not connected to network {network.name}"
-        yield error(sentence, "CONTAINER", listing([a.network for a in container.networks]))
+        message = f"container {container.name} is not connected to network {network.name}"
+        yield error(message, "CONTAINER", listing([a.network for a in container.networks]))
     elif len(container.networks) == 1:
         yield note(f"{container.name} is on no other network: it would have none left.", "CONTAINER")
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Networks that somebody uses, by name."""
-    index, gone = relations(snapshot), set[str]()
+    index, removed = relations(snapshot), set[str]()
     for name in request.names:
         network = find_network(snapshot, name)
         if network is None:
@@ -415,22 +417,25 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
                 "NETWORK",
                 f"{command_line('docker service update --network-rm', network.name)} for each, or remove them",
             )
-        standing = [c for c in users.containers if not c.task_id]
-        running = [c.name for c in standing if c.state in RUNNING]
-        stopped = [c.name for c in standing if c.name not in running]
+        standalone = [c for c in users.containers if not c.task_id]
+        running = [c.name for c in standalone if c.state in RUNNING]
+        stopped = [c.name for c in standalone if c.name not in running]
         if running:
-            sentence = f"{network.name} has active endpoints: {listing(running)}."
-            yield error(sentence, "NETWORK", f"{command_line('docker network disconnect', network.name)} for each")
+            message = f"{network.name} has active endpoints: {listing(running)}."
+            yield error(message, "NETWORK", f"{command_line('docker network disconnect', network.name)} for each")
         elif stopped:
-            again = "it" if len(stopped) == 1 else "they"
+            pronoun = "it" if len(stopped) == 1 else "they"
             yield warning(
                 f"{listing(stopped)}, stopped, {'needs' if len(stopped) == 1 else 'need'} {network.name}: "
-                f"{again} could not start again.",
+                f"{pronoun} could not start again.",
                 "NETWORK",
                 f"{command_line('docker network disconnect', network.name)} for each first",
             )
-        gone.add(network.id)  # one that is made from another goes first
-        others = (one for one in snapshot.networks.values() if network.config_only and one.id not in gone)
-        made = [one.name for one in others if one.config_from == network.name]
-        if made:
-            yield error(f"{listing(made)} {'is' if len(made) == 1 else 'are'} created from {network.name}.", "NETWORK")
+        removed.add(network.id)  # one that is made from another goes first
+        others = (one for one in snapshot.networks.values() if network.config_only and one.id not in removed)
+        dependents = [one.name for one in others if one.config_from == network.name]
+        if dependents:
+            yield error(
+                f"{listing(dependents)} {'is' if len(dependents) == 1 else 'are'} created from {network.name}.",
+                "NETWORK",
+            )

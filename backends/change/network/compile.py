@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import unquote
 
+from backends.change.cli.environment import CommandEnvironment, newer
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import OptionSet
-from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.network.requests import (
     NetworkConnect,
     NetworkCreate,
@@ -18,7 +18,7 @@ from backends.change.network.requests import (
     NetworkRemove,
 )
 from backends.change.spec import Spec, as_object, assign, mapping, nested
-from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, named, segment
+from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, name_segment, segment
 from backends.errors import ApiError, NotFound
 
 
@@ -69,8 +69,8 @@ def ipam_configs(options: OptionSet) -> list[Spec]:
                 "multiple overlapping subnet configuration is not supported", "subnet", "subnets that share nothing"
             )
         configs[subnet] = {"Subnet": subnet}
-    _place(configs, ranges, "IPRange", "ip-range", "range", "ranges")
-    _place(configs, gateways, "Gateway", "gateway", "gateway", "gateways")
+    _assign_to_subnets(configs, ranges, "IPRange", "ip-range", "range", "ranges")
+    _assign_to_subnets(configs, gateways, "Gateway", "gateway", "gateway", "gateways")
     for text in options.values("aux-address"):
         name, _, address = text.partition("=")
         if not address:
@@ -83,7 +83,9 @@ def ipam_configs(options: OptionSet) -> list[Spec]:
     return list(configs.values())
 
 
-def _place(configs: dict[str, Spec], values: Sequence[str], key: str, flag: str, noun: str, nouns: str) -> None:
+def _assign_to_subnets(
+    configs: dict[str, Spec], values: Sequence[str], key: str, flag: str, noun: str, nouns: str
+) -> None:
     for value in values:
         matching = [subnet for subnet in configs if _within(value, subnet)]
         if not matching:
@@ -114,12 +116,12 @@ def _within(inner: str, subnet: str) -> bool:
         return False
 
 
-async def create(request: NetworkCreate, recorder: Recorder, around: Surroundings) -> None:
+async def create(request: NetworkCreate, recorder: Recorder, env: CommandEnvironment) -> None:
     """``network create``."""
     recorder.write("POST", "/networks/create", new_network(request, recorder.api_version))
 
 
-async def connect(request: NetworkConnect, recorder: Recorder, around: Surroundings) -> None:
+async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvironment) -> None:
     """``network connect``: always a complete endpoint."""
     options = request.options
     addresses: Spec = {}
@@ -137,7 +139,7 @@ async def connect(request: NetworkConnect, recorder: Recorder, around: Surroundi
     _membership(request, recorder, "connect", body)
 
 
-def new_endpoint(**given: Any) -> Spec:
+def new_endpoint(**fields: Any) -> Spec:
     """An endpoint as the CLI sends it, with its empty fields."""
     return {
         **dict.fromkeys(("IPAMConfig", "Links", "Aliases", "DriverOpts")),
@@ -152,50 +154,50 @@ def new_endpoint(**given: Any) -> Spec:
         "GlobalIPv6Address": "",
         "GlobalIPv6PrefixLen": 0,
         "DNSNames": None,
-        **given,
+        **fields,
     }
 
 
-def _membership(request: NetworkConnect | NetworkDisconnect, recorder: Recorder, what: str, body: Spec) -> None:
-    network = named("network", request.network)
-    named("container", request.container)
-    recorder.write("POST", f"/networks/{network}/{what}", body)
+def _membership(request: NetworkConnect | NetworkDisconnect, recorder: Recorder, action: str, body: Spec) -> None:
+    network = name_segment("network", request.network)
+    name_segment("container", request.container)
+    recorder.write("POST", f"/networks/{network}/{action}", body)
 
 
-async def look(step: ApiCall, engine: Lookup) -> WriteResult:
+async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
     """Looks whether a container was connected or disconnected."""
-    _, _, network, what = map(unquote, step.path.split("/"))
+    _, _, network, action = map(unquote, step.path.split("/"))
     try:
-        found = await engine.call("GET", f"/containers/{segment(str(nested(step.body, 'Container')))}/json")
+        inspected = await engine.call("GET", f"/containers/{segment(str(nested(step.body, 'Container')))}/json")
     except ApiError:
         return WriteResult.UNSURE
-    networks = as_object(nested(found, "NetworkSettings", "Networks"))
+    networks = as_object(nested(inspected, "NetworkSettings", "Networks"))
     ids = (str(nested(endpoint, "NetworkID") or "") for endpoint in networks.values())
-    there = network in networks or any(id.startswith(network) for id in ids if id)
-    return WriteResult.DONE if there is (what == "connect") else WriteResult.NOT_YET
+    connected = network in networks or any(id.startswith(network) for id in ids if id)
+    return WriteResult.DONE if connected is (action == "connect") else WriteResult.NOT_YET
 
 
 def driver_options(texts: Sequence[str]) -> dict[str, str]:
     """``KEY=VALUE`` each. Raises ``BadCommand``."""
-    found: dict[str, str] = {}
+    options: dict[str, str] = {}
     for text in texts:
-        key, given, value = text.partition("=")
-        if not given or not key.strip():
+        key, separator, value = text.partition("=")
+        if not separator or not key.strip():
             raise refuse("invalid key/value pair format in driver options", "driver-opt", "KEY=VALUE")
-        found[key.strip()] = value.strip()
-    return found
+        options[key.strip()] = value.strip()
+    return options
 
 
-async def disconnect(request: NetworkDisconnect, recorder: Recorder, around: Surroundings) -> None:
+async def disconnect(request: NetworkDisconnect, recorder: Recorder, env: CommandEnvironment) -> None:
     """``network disconnect``."""
     body: Spec = {"Container": request.container, "Force": request.options.flag("force")}
     _membership(request, recorder, "disconnect", body)
 
 
-async def remove(request: NetworkRemove, recorder: Recorder, around: Surroundings) -> None:
+async def remove(request: NetworkRemove, recorder: Recorder, env: CommandEnvironment) -> None:
     """``network rm``: looks at each first, as the CLI does to ask about the routing mesh."""
     for name in request.names:
-        path = f"/networks/{named('network', name)}"
+        path = f"/networks/{name_segment('network', name)}"
         with contextlib.suppress(NotFound):
             await recorder.get(path)
-        recorder.write("DELETE", path, may_lack=request.options.flag("force"))
+        recorder.write("DELETE", path, missing_ok=request.options.flag("force"))

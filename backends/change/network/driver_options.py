@@ -27,7 +27,7 @@ class DriverOption:
     """An option of a network driver."""
 
     key: str
-    takes: str
+    accepts: str
     """``true or false``, ``a number``, …: what may stand behind ``=``."""
     help: str
     """Its effect, as a sentence part."""
@@ -99,7 +99,7 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
     }
 )
 #: Shorter or older names of the same, as engines take them.
-_SAME = MappingProxyType({"com.docker.network.mtu": MTU, "com.docker.network.bridge.mtu": MTU})
+_ALIASES = MappingProxyType({"com.docker.network.mtu": MTU, "com.docker.network.bridge.mtu": MTU})
 
 
 def options_of(driver: str) -> tuple[DriverOption, ...]:
@@ -109,8 +109,8 @@ def options_of(driver: str) -> tuple[DriverOption, ...]:
 
 def option_of(driver: str, key: str) -> DriverOption | None:
     """Finds an option by its key; ``None`` where it is not known."""
-    wanted = _SAME.get(key, key)
-    return next((one for one in options_of(driver) if one.key == wanted), None)
+    canonical = _ALIASES.get(key, key)
+    return next((one for one in options_of(driver) if one.key == canonical), None)
 
 
 def value_problem(option: DriverOption, value: str) -> str:
@@ -136,5 +136,5 @@ def value_problem(option: DriverOption, value: str) -> str:
             "" if len(value) <= 15 and "/" not in value and " " not in value else f"{value} is not an interface name."
         )
     if option.values and value not in option.values and not (option.key == ENCRYPTED and value in ("", "1", "0")):
-        return f"{option.key.rpartition('.')[2]} takes {option.takes}, not {value or 'nothing'}."
+        return f"{option.key.rpartition('.')[2]} takes {option.accepts}, not {value or 'nothing'}."
     return ""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from backends.change.cli.flags import OptionSet
 from backends.change.network.driver_options import MTU
 from backends.change.network.requests import NetworkCreate, NetworkRemove
+from backends.change.plan_summary import PlanSummary, Together
 from backends.change.request import Request
 from backends.change.service.requests import ServiceUpdate
 from backends.change.spec import mapping
-from backends.change.story import Story, Together
 from backends.model import Network, Service, Snapshot
 from backends.state.wording import listing, plural
 
@@ -20,11 +20,11 @@ def ingress_of(snapshot: Snapshot) -> Network | None:
 
 def publishers(snapshot: Snapshot) -> tuple[Service, ...]:
     """Services with ports that every node answers: the engine refuses to remove the network while there are any."""
-    found = (s for s in snapshot.services.values() if any(port.mode == "ingress" for port in s.ports))
-    return tuple(sorted(found, key=lambda service: service.name))
+    services = (s for s in snapshot.services.values() if any(port.mode == "ingress" for port in s.ports))
+    return tuple(sorted(services, key=lambda service: service.name))
 
 
-def renewed_mesh(request: Request, snapshot: Snapshot) -> Request:
+def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
     """Takes the ports off, replaces the network, and puts them back; just creates it where there is none."""
     old, services = ingress_of(snapshot), publishers(snapshot)
     if old is None or not isinstance(request, NetworkCreate):
@@ -34,7 +34,7 @@ def renewed_mesh(request: Request, snapshot: Snapshot) -> Request:
     with_it = listing([*options.values("subnet"), *([f"an MTU of {mtu}"] if mtu else [])])
     new = "made again" if request.name == old.name else f"{request.name} is made"
     main = [f"{old.name} is removed, and {new}{f' with {with_it}' if with_it else ''}."]
-    know = []
+    notes = []
     if services:
         names, it = listing([s.name for s in services], 8), "its" if len(services) == 1 else "their"
         ports = sorted({port.published for s in services for port in s.ports if port.mode == "ingress"})
@@ -45,22 +45,22 @@ def renewed_mesh(request: Request, snapshot: Snapshot) -> Request:
             f"{listing(list(map(str, ports)), 12)}.",
             *main,
         ]
-        know.append(f"A later rollback of {names} leads to the version without ports: publish them again then.")
+        notes.append(f"A later rollback of {names} leads to the version without ports: publish them again then.")
     pausing = f", pause {plural(len(services), 'service')}" if services else ""
     versions = {node.engine_version for node in snapshot.nodes.values()} - {""}
     if len(versions) > 1:
-        know.append(f"The nodes run engines {listing(sorted(versions))}: Docker advises to have one version first.")
-    story = Story(
+        notes.append(f"The nodes run engines {listing(sorted(versions))}: Docker advises to have one version first.")
+    summary = PlanSummary(
         f"Replace {old.name}{pausing}",
         (*main, "If a step fails, the old network and all ports are put back."),
-        know=tuple(know),
+        cautions=tuple(notes),
     )
     return Together(
         parts=(*map(_paused, services), NetworkRemove(names=(old.name,)), request),
         last=tuple(map(_published, services)),
         pauses=len(services),
         name=request.name,
-        story=story,
+        summary=summary,
         done=f"{request.name} replaced",
     )
 
@@ -76,10 +76,10 @@ def _paused(service: Service) -> ServiceUpdate:
 
 
 def _published(service: Service) -> ServiceUpdate:
-    gone = _targets(service)
+    removed = _targets(service)
     ports = [
         f"published={port.published},target={port.target},protocol={port.protocol},mode={port.mode}"
         for port in service.ports
-        if f"{port.target}/{port.protocol}" in gone
+        if f"{port.target}/{port.protocol}" in removed
     ]
     return ServiceUpdate(name=service.name, options=OptionSet.of(ServiceUpdate.flags, {"publish-add": ports}))

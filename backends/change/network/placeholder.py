@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from backends.change.cli.environment import newer
 from backends.change.cli.flags import OptionSet
-from backends.change.cli.surroundings import newer
 from backends.change.network.driver_options import PARENT
 from backends.change.network.requests import NetworkCreate
-from backends.change.story import Together
+from backends.change.plan_summary import Together
 from backends.model import EngineInfo
 
 #: A parent that no node has: a task is rejected there, rather than started on a network that leads nowhere.
@@ -25,5 +25,5 @@ def with_placeholder(change: Together, manager: EngineInfo | None) -> Together:
     return replace(
         change,
         parts=(*configurations, NetworkCreate(name=name, options=_OPTIONS), network),
-        story=replace(change.story, know=(*change.story.know, note)),
+        summary=replace(change.summary, cautions=(*change.summary.cautions, note)),
     )

@@ -8,9 +8,9 @@ from types import MappingProxyType
 
 from backends.change.cli.flags import OptionSet
 from backends.change.names import find_container, find_network, find_node
-from backends.change.network.again import network_again
-from backends.change.network.paths import cut_off, detached
-from backends.change.network.prune import holding, made
+from backends.change.network.paths import describe_lost_peers, disconnect_facts
+from backends.change.network.prune import reason_to_keep, user_defined_networks
+from backends.change.network.reconstruct import recreate_request
 from backends.change.network.requests import (
     NetworkConnect,
     NetworkCreate,
@@ -18,36 +18,36 @@ from backends.change.network.requests import (
     NetworkPrune,
     NetworkRemove,
 )
-from backends.change.network.subnets import free, pools, taken
+from backends.change.network.subnets import free_subnets, pools, used_subnets
 from backends.change.network.users import GATEWAY, seen_from
+from backends.change.plan_summary import UNDO_RECREATE, PlanSummary, Undo
 from backends.change.pruning import matcher
 from backends.change.steps import Compiled, awaited_id
-from backends.change.story import ANEW, Story, Undo
 from backends.model import Network, Snapshot
 from backends.state.drivers import DRIVERS
 from backends.state.relations import Users, relations
 from backends.state.wording import listing, plural
 
 
-def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     if request.options.flag("config-only"):
-        sentence = "Describes a network of its node, from which one of the swarm can be made."
-        return Story(f"Create configuration {request.name}", (sentence,))
+        message = "Describes a network of its node, from which one of the swarm can be made."
+        return PlanSummary(f"Create configuration {request.name}", (message,))
     driver = request.options.text("driver", "bridge")
     lines = [f"{driver}: {DRIVERS[driver]}."] if driver in DRIVERS else []
-    given = request.options.values("subnet")
+    requested = request.options.values("subnet")
     overlay = driver == "overlay"
-    if given:
-        lines.append(f"Addresses of {listing(given)}.")
+    if requested:
+        lines.append(f"Addresses of {listing(requested)}.")
     elif driver in ("bridge", "overlay") and not request.options.flag("config-only"):
-        used = [t for t in taken(snapshot) if t.network is None or overlay == t.network.is_swarm]
-        following = free(used, pools(snapshot, overlay), 1)
+        used = [t for t in used_subnets(snapshot) if t.network is None or overlay == t.network.is_swarm]
+        following = free_subnets(used, pools(snapshot, overlay), 1)
         lines.append(f"Addresses of the next free pool{f', most likely {following[0]}' if following else ''}.")
     if request.options.flag("internal"):
         lines.append("Its containers cannot reach the outside.")
     if any(text.partition("=")[0] == "encrypted" for text in request.options.values("opt")):
         lines.append("Traffic between nodes is encrypted, which costs speed.")
-    return Story(f"Create {driver} network {request.name}", tuple(lines))
+    return PlanSummary(f"Create {driver} network {request.name}", tuple(lines))
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
@@ -55,29 +55,31 @@ def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
     options = request.options
     driver, scope = options.text("driver", "bridge"), options.text("scope", "local")
     node = find_node(snapshot, request.node) if request.node else None
-    wide = "swarm" in (scope, "swarm" if driver == "overlay" else "")
-    made = Network(
+    swarm_scope = "swarm" in (scope, "swarm" if driver == "overlay" else "")
+    network = Network(
         id=awaited_id("network", f"{request.name} {request.node}"),
         name=request.name,
-        node_id="" if wide else node.id if node is not None else snapshot.node_id,
+        node_id="" if swarm_scope else node.id if node is not None else snapshot.node_id,
         driver=driver,
-        scope="swarm" if wide else scope,
+        scope="swarm" if swarm_scope else scope,
         config_only=options.flag("config-only"),
         ingress=options.flag("ingress"),
     )
-    return replace(snapshot, networks=MappingProxyType({**snapshot.networks, made.id: made}))
+    return replace(snapshot, networks=MappingProxyType({**snapshot.networks, network.id: network}))
 
 
 def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
     """Without the networks, those of its node where others have some of these names."""
     node = find_node(snapshot, request.node) if request.node else None
-    there = seen_from(snapshot, node.id) if node is not None else snapshot
-    found = [network for name in request.names if (network := find_network(there, name)) is not None]
-    gone = {network.id for network in found if node is None or network.node_id in ("", node.id)}
-    return replace(snapshot, networks=MappingProxyType({i: n for i, n in snapshot.networks.items() if i not in gone}))
+    node_view = seen_from(snapshot, node.id) if node is not None else snapshot
+    networks = [network for name in request.names if (network := find_network(node_view, name)) is not None]
+    removed_ids = {network.id for network in networks if node is None or network.node_id in ("", node.id)}
+    return replace(
+        snapshot, networks=MappingProxyType({i: n for i, n in snapshot.networks.items() if i not in removed_ids})
+    )
 
 
-def connect(request: NetworkConnect, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def connect(request: NetworkConnect, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     network, container = find_network(snapshot, request.network), find_container(snapshot, request.container)
     to = network.name if network is not None else request.network
     name = container.name if container is not None else request.container
@@ -86,15 +88,15 @@ def connect(request: NetworkConnect, snapshot: Snapshot, compiled: Compiled | No
     aliases = request.options.values("alias")
     if aliases:
         lines.append(f"Its aliases there: {listing(aliases)}.")
-    return Story(f"Connect {name} to {to}", tuple(lines))
+    return PlanSummary(f"Connect {name} to {to}", tuple(lines))
 
 
-def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     network, container = find_network(snapshot, request.network), find_container(snapshot, request.container)
     to = network.name if network is not None else request.network
     if network is None or container is None:
         line = f"{request.container} leaves {to}; open connections break."
-        return Story(f"Disconnect {request.container} from {to}", (line,))
+        return PlanSummary(f"Disconnect {request.container} from {to}", (line,))
     attached = relations(snapshot).attachment(container, network)
     address = attached.ipv4.partition("/")[0] if attached is not None else ""
     names = (
@@ -103,24 +105,24 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
     loses = f"its address {address}" if address else "its place"
     if names:
         loses += f" and the {'name' if len(names) == 1 else 'names'} {listing(names)}"
-    runs = container.state in ("running", "paused")
-    lines = [f"{container.name} loses {loses} on {to}, at once. It {'keeps running' if runs else 'stays stopped'}."]
-    if runs:
-        lines.append(cut_off(container, network, snapshot))
-    know: tuple[str, ...] = ()
+    running = container.state in ("running", "paused")
+    lines = [f"{container.name} loses {loses} on {to}, at once. It {'keeps running' if running else 'stays stopped'}."]
+    if running:
+        lines.append(describe_lost_peers(container, network, snapshot))
+    notes: tuple[str, ...] = ()
     if container.service_name:
-        know = (f"It is a task of {container.service_name}: only this one is taken off, the next is on {to} again.",)
-    facts = tuple(f for f in detached(container, network, snapshot) if f[0] != "undo")
-    return Story(f"Disconnect {container.name} from {to}", tuple(lines), know=know, facts=facts)
+        notes = (f"It is a task of {container.service_name}: only this one is taken off, the next is on {to} again.",)
+    facts = tuple(f for f in disconnect_facts(container, network, snapshot) if f[0] != "undo")
+    return PlanSummary(f"Disconnect {container.name} from {to}", tuple(lines), cautions=notes, facts=facts)
 
 
-def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``network rm``."""
-    found = [find_network(snapshot, name) for name in request.names]
-    names = [n.name if n is not None else name for n, name in zip(found, request.names, strict=True)]
-    nodes = {snapshot.node_name(n.node_id) if n is not None and n.node_id else "" for n in found}
+    networks = [find_network(snapshot, name) for name in request.names]
+    names = [n.name if n is not None else name for n, name in zip(networks, request.names, strict=True)]
+    nodes = {snapshot.node_name(n.node_id) if n is not None and n.node_id else "" for n in networks}
     where = f" on {nodes.pop()}" if len(nodes) == 1 and len(snapshot.nodes) > 1 and nodes != {""} else ""
-    return Story(f"Remove network {listing(names)}{where}", _removed(request.names, snapshot))
+    return PlanSummary(f"Remove network {listing(names)}{where}", _removed(request.names, snapshot))
 
 
 def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
@@ -157,8 +159,8 @@ def _used(users: Users) -> str:
 def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
     """Networks that a prune removes: made by people, used by no service and no container, a stopped one included,
     of this node or of the swarm, and let through by the filters."""
-    found = (n for n in made(snapshot, _own(snapshot)) if holding(n, snapshot) is None)
-    return tuple(sorted(filter(matcher(request, snapshot), found), key=lambda network: network.name))
+    unused = (n for n in user_defined_networks(snapshot, _own(snapshot)) if reason_to_keep(n, snapshot) is None)
+    return tuple(sorted(filter(matcher(request, snapshot), unused), key=lambda network: network.name))
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
@@ -166,34 +168,40 @@ def _own(snapshot: Snapshot) -> tuple[str, ...]:
     return ("", snapshot.node_id)
 
 
-def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
-    gone = pruned(request, snapshot)
-    lines = [f"Removes {network.name} ({network.driver})." for network in gone] or [
+def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
+    removed = pruned(request, snapshot)
+    lines = [f"Removes {network.name} ({network.driver})." for network in removed] or [
         "Nothing to remove: all networks are in use."
     ]
-    for network in sorted(made(snapshot, _own(snapshot)), key=lambda n: n.name):
-        if network not in gone:
-            held = holding(network, snapshot)
+    for network in sorted(user_defined_networks(snapshot, _own(snapshot)), key=lambda n: n.name):
+        if network not in removed:
+            retained = reason_to_keep(network, snapshot)
             lines.append(
-                f"Keeps {network.name} ({network.driver}), {held.why.rstrip('.') if held else 'kept by the filter'}."
+                f"Keeps {network.name} ({network.driver}), {retained.why.rstrip('.') if retained else 'kept by the filter'}."
             )
-    title = f"Remove {plural(len(gone), 'unused network')}"
-    return Story(title, tuple(lines))
+    title = f"Remove {plural(len(removed), 'unused network')}"
+    return PlanSummary(title, tuple(lines))
 
 
 def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
     """Makes the network again, where it is one that is known."""
     network = find_network(snapshot, request.names[0]) if len(request.names) == 1 else None
-    return Undo(network_again(network), "it gets a new ID") if network is not None else Undo(note=ANEW)
+    return Undo(recreate_request(network), "it gets a new ID") if network is not None else Undo(note=UNDO_RECREATE)
 
 
 def undo_disconnect(request: NetworkDisconnect, compiled: Compiled, snapshot: Snapshot) -> Undo:
     """Connects the container again, with the aliases that it has."""
     container = find_container(snapshot, request.container)
     network = find_network(snapshot, request.network)
-    held = relations(snapshot).attachment(container, network) if container is not None and network is not None else None
+    attachment = (
+        relations(snapshot).attachment(container, network) if container is not None and network is not None else None
+    )
     # The head of its own ID answers on every network.
-    aliases = [a for a in held.aliases if container is not None and not container.id.startswith(a)] if held else []
+    aliases = (
+        [a for a in attachment.aliases if container is not None and not container.id.startswith(a)]
+        if attachment
+        else []
+    )
     options = OptionSet.of(NetworkConnect.flags, {"alias": aliases})
-    note = "it may get a new address" if held is not None and held.ipv4 else ""
+    note = "it may get a new address" if attachment is not None and attachment.ipv4 else ""
     return Undo(NetworkConnect(network=request.network, container=request.container, options=options), note)

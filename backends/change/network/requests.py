@@ -64,7 +64,7 @@ class NetworkCreate(OneNamed):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Membership(Request):
-    places = ("network", "container")
+    argument_fields = ("network", "container")
     subject = "container"
     network: str
     container: str

@@ -13,14 +13,14 @@ from backends.change.line import render
 from backends.change.network.driver_options import PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet
-from backends.change.story import Story, Together
+from backends.change.plan_summary import PlanSummary, Together
 from backends.quoting import command_line
 from backends.routes import NodeRoutes
 from backends.state.wording import listing, plural
 
 
 @dataclass(frozen=True, slots=True)
-class Share:
+class NodeAllocation:
     """Part of one node."""
 
     node: str
@@ -28,7 +28,7 @@ class Share:
     """Interface whose network its containers join: ``eth0``, ``eth0.130`` in VLAN 130."""
     range: Subnet
     """Addresses that it gives out."""
-    why_not: str = ""
+    skip_reason: str = ""
     """Why nothing is made there, in a few words."""
 
 
@@ -38,7 +38,7 @@ def upper_half(subnet: Subnet) -> Subnet:
     return halves[-1]
 
 
-def divided(pool: Subnet, count: int) -> tuple[Subnet, ...]:
+def split_pool(pool: Subnet, count: int) -> tuple[Subnet, ...]:
     """Equal parts of a pool, one for each node; none where it has too few addresses."""
     longer = max(0, count - 1).bit_length()
     if pool.prefixlen + longer > pool.max_prefixlen:
@@ -46,16 +46,16 @@ def divided(pool: Subnet, count: int) -> tuple[Subnet, ...]:
     return tuple(islice(pool.subnets(prefixlen_diff=longer), count))
 
 
-def card_of(machine: NodeRoutes, address: str, subnet: Subnet | None) -> str:
+def parent_interface(machine: NodeRoutes, address: str, subnet: Subnet | None) -> str:
     """The interface of a node that is in a subnet, else the one by which other nodes reach it."""
-    found = ""
+    fallback = ""
     for interface in machine.interfaces:
         for text in interface.addresses:
             own = text.partition("/")[0]
             if subnet is not None and ip_address(own) in subnet:
                 return interface.name
-            found = interface.name if own == address else found
-    return found or machine.way_out
+            fallback = interface.name if own == address else fallback
+    return fallback or machine.default_interface
 
 
 def shared_network(
@@ -63,7 +63,7 @@ def shared_network(
     driver: str,
     subnet: Subnet,
     gateway: str,
-    shares: Sequence[Share],
+    allocations: Sequence[NodeAllocation],
     machines: Sequence[NodeRoutes],
 ) -> Together:
     """All that makes it. ``request`` has its name, and what else is the same on each node."""
@@ -75,33 +75,33 @@ def shared_network(
     }
     name, source = request.name, f"{request.name}-conf"
 
-    def configuration(share: Share) -> NetworkCreate:
-        held = [f"{node}={own}" for own, node in hosts.items() if own != gateway and ip_address(own) in share.range]
-        given = {
+    def configuration(share: NodeAllocation) -> NetworkCreate:
+        reserved = [f"{node}={own}" for own, node in hosts.items() if own != gateway and ip_address(own) in share.range]
+        flag_values = {
             **dict(request.options.items),
             "config-only": ["true"],
             "subnet": [str(subnet)],
             "gateway": [gateway],
             "ip-range": [str(share.range)],
-            "aux-address": [*request.options.values("aux-address"), *held],
+            "aux-address": [*request.options.values("aux-address"), *reserved],
             "opt": [f"{PARENT}={share.parent}", *request.options.values("opt")],
         }
-        return NetworkCreate(name=source, node=share.node, options=OptionSet.of(NetworkCreate.flags, given))
+        return NetworkCreate(name=source, node=share.node, options=OptionSet.of(NetworkCreate.flags, flag_values))
 
-    used, left = [s for s in shares if not s.why_not], [s for s in shares if s.why_not]
-    whole = {"driver": [driver], "attachable": ["true"], "scope": ["swarm"], "config-from": [source]}
+    used, skipped = [s for s in allocations if not s.skip_reason], [s for s in allocations if s.skip_reason]
+    swarm_flags = {"driver": [driver], "attachable": ["true"], "scope": ["swarm"], "config-from": [source]}
     parts = (
         *map(configuration, used),
-        NetworkCreate(name=name, options=OptionSet.of(NetworkCreate.flags, whole)),
+        NetworkCreate(name=name, options=OptionSet.of(NetworkCreate.flags, swarm_flags)),
     )
-    know = [
+    notes = [
         f"A node and its own containers on {name} cannot reach each other; from all other machines it works.",
         "Keep these addresses out of the DHCP of the LAN: Docker does not ask who has one.",
     ]
-    if left:
-        nodes = listing([f"{share.node} ({share.why_not})" for share in left])
-        know.append(f"Not on {nodes}: tasks that land there are rejected until {source} is made there too.")
-    story = Story(
+    if skipped:
+        nodes = listing([f"{share.node} ({share.skip_reason})" for share in skipped])
+        notes.append(f"Not on {nodes}: tasks that land there are rejected until {source} is made there too.")
+    summary = PlanSummary(
         f"Create {driver} {name} on {plural(len(used), 'node')}",
         (
             f"Containers join {subnet} itself, each with an address of its own; nothing that runs is touched.",
@@ -112,11 +112,11 @@ def shared_network(
             f"Of these, each called {source}, {name} is made for the whole swarm.",
             "If a step fails, those before it are undone.",
         ),
-        know=tuple(know),
+        cautions=tuple(notes),
         facts=(
             ("use it", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
             ("undo", f"mark {name} and each {source} in Networks: one key removes them all"),
-            *(("later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in left),
+            *(("later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
         ),
     )
-    return Together(parts=parts, name=name, story=story, done=f"{name} made on {plural(len(used), 'node')}")
+    return Together(parts=parts, name=name, summary=summary, done=f"{name} made on {plural(len(used), 'node')}")

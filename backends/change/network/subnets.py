@@ -21,7 +21,7 @@ SWARM_POOL = ("10.0.0.0/8", 24)
 
 
 @dataclass(frozen=True, slots=True)
-class Route:
+class SubnetRoute:
     """A route or interface of a node, from its routing table."""
 
     subnet: str
@@ -34,14 +34,14 @@ class Route:
 
 
 @dataclass(frozen=True, slots=True)
-class Taken:
+class UsedSubnet:
     """A subnet in use, and by what."""
 
     subnet: Subnet
-    what: str
+    used_by: str
     """``network app``, ``the route of eth0 on worker-1``."""
     network: Network | None = None
-    routes: tuple[Route, ...] = ()
+    routes: tuple[SubnetRoute, ...] = ()
     """The route on each node that has it; empty for a network."""
 
     @property
@@ -60,27 +60,27 @@ def read(text: str) -> Subnet | None:
         return None
 
 
-def taken(snapshot: Snapshot, routes: Iterable[Route] = ()) -> tuple[Taken, ...]:
+def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tuple[UsedSubnet, ...]:
     """All that is in use, as far as it is known: networks of the swarm and of the nodes asked, and routes."""
-    found: list[Taken] = []
+    used: list[UsedSubnet] = []
     for network in snapshot.networks.values():
         if network.config_only:
             continue
         for text in network.subnets:
             subnet = read(text)
             if subnet is not None:
-                found.append(Taken(subnet, f"network {network.name}{_where(network, snapshot)}", network))
-    return (*found, *_routed(routes, snapshot))
+                used.append(UsedSubnet(subnet, f"network {network.name}{_where(network, snapshot)}", network))
+    return (*used, *_routed(routes, snapshot))
 
 
-def _routed(routes: Iterable[Route], snapshot: Snapshot) -> list[Taken]:
+def _routed(routes: Iterable[SubnetRoute], snapshot: Snapshot) -> list[UsedSubnet]:
     """Routes by subnet and interface, those left out that the engine made for its own networks."""
     own = {(n.node_id, text) for n in snapshot.networks.values() if not n.is_swarm for text in n.subnets}
-    groups: dict[tuple[str, str], list[Route]] = {}
+    groups: dict[tuple[str, str], list[SubnetRoute]] = {}
     for route in routes:
         if (route.node_id, route.subnet) not in own:
             groups.setdefault((route.subnet, route.interface), []).append(route)
-    found = []
+    used = []
     for (text, interface), group in groups.items():
         subnet = read(text)
         if subnet is None or subnet.prefixlen == 0:
@@ -88,8 +88,8 @@ def _routed(routes: Iterable[Route], snapshot: Snapshot) -> list[Taken]:
         nodes = list(dict.fromkeys(route.node for route in group))
         via = f"the route of {interface}" if interface else "a route"
         on = nodes[0] if len(nodes) == 1 else plural(len(nodes), "node")
-        found.append(Taken(subnet, f"{via} on {on}", None, tuple(group)))
-    return found
+        used.append(UsedSubnet(subnet, f"{via} on {on}", None, tuple(group)))
+    return used
 
 
 def _where(network: Network, snapshot: Snapshot) -> str:
@@ -97,7 +97,7 @@ def _where(network: Network, snapshot: Snapshot) -> str:
     return f" on {node.name}" if node is not None and len(snapshot.nodes) > 1 else ""
 
 
-def overlapping(subnet: Subnet, others: Iterable[Taken]) -> tuple[Taken, ...]:
+def overlapping(subnet: Subnet, others: Iterable[UsedSubnet]) -> tuple[UsedSubnet, ...]:
     """Subnets in use that overlap a subnet."""
     return tuple(t for t in others if t.subnet.version == subnet.version and t.subnet.overlaps(subnet))
 
@@ -112,18 +112,18 @@ def pools(snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
     return engine.default_address_pools if engine is not None and engine.default_address_pools else LOCAL_POOLS
 
 
-def free(used: Sequence[Taken], among: Iterable[tuple[str, int]], count: int = 3) -> tuple[str, ...]:
+def free_subnets(used: Sequence[UsedSubnet], ranges: Iterable[tuple[str, int]], count: int = 3) -> tuple[str, ...]:
     """The next free subnets of some pools, at most ``count``."""
-    found: list[str] = []
-    for base, length in among:
+    subnets: list[str] = []
+    for base, length in ranges:
         pool = read(base)
         if pool is None:
             continue
         for subnet in _gaps(pool, max(length, pool.prefixlen), [t.subnet for t in used]):
-            found.append(str(subnet))
-            if len(found) == count:
-                return tuple(found)
-    return tuple(found)
+            subnets.append(str(subnet))
+            if len(subnets) == count:
+                return tuple(subnets)
+    return tuple(subnets)
 
 
 def _gaps(pool: Subnet, length: int, used: Sequence[Subnet]) -> Iterator[Subnet]:

@@ -19,7 +19,7 @@ PREDEFINED = frozenset({"host", "none", "bridge", "default", "null"})
 GATEWAY = "docker_gwbridge"
 
 
-class Holds(StrEnum):
+class UsageKind(StrEnum):
     """In which way something holds a network."""
 
     SERVICE = "service"
@@ -35,10 +35,10 @@ class Holds(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Holder:
+class NetworkUser:
     """A user of a network."""
 
-    how: Holds
+    kind: UsageKind
     name: str
     key: Key | None = None
     """``None`` where it is no object of its own."""
@@ -53,18 +53,18 @@ class Holder:
     """The docker command that lets go; empty where there is none."""
 
 
-def holders(network: Network, snapshot: Snapshot) -> tuple[Holder, ...]:
+def network_users(network: Network, snapshot: Snapshot) -> tuple[NetworkUser, ...]:
     """Services by name, each with its tasks behind it, then containers, what is left over, load balancers."""
     return (*_services(network, snapshot), *_containers(network, snapshot), *_rest(network, snapshot))
 
 
-def who(found: Sequence[Holder]) -> str:
+def summarize_users(users: Sequence[NetworkUser]) -> str:
     """``2 services and 1 container``; empty where nobody holds it."""
     counts = [
-        plural(sum(h.how is Holds.SERVICE for h in found), "service"),
-        plural(sum(h.how in (Holds.CONTAINER, Holds.STOPPED) for h in found), "container"),
-        plural(sum(h.how is Holds.STALE for h in found), "stale endpoint"),
-        plural(sum(h.how is Holds.NETWORK for h in found), "network"),
+        plural(sum(h.kind is UsageKind.SERVICE for h in users), "service"),
+        plural(sum(h.kind in (UsageKind.CONTAINER, UsageKind.STOPPED) for h in users), "container"),
+        plural(sum(h.kind is UsageKind.STALE for h in users), "stale endpoint"),
+        plural(sum(h.kind is UsageKind.NETWORK for h in users), "network"),
     ]
     words = [text for text in counts if not text.startswith("0 ")]
     return " and ".join((", ".join(words[:-1]), words[-1])) if len(words) > 1 else "".join(words)
@@ -75,9 +75,9 @@ def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
     if node_id in ("", snapshot.node_id) or snapshot.engine is None:
         return snapshot
     node = snapshot.nodes.get(node_id)
-    told = snapshot.engines.get(node_id)
-    if told is not None and told.swarm.node_id == node_id:
-        return replace(snapshot, engine=told)
+    engine_info = snapshot.engines.get(node_id)
+    if engine_info is not None and engine_info.swarm.node_id == node_id:
+        return replace(snapshot, engine=engine_info)
     membership = changed(
         snapshot.engine.swarm, node_id=node_id, control_available=node is not None and node.role == "manager"
     )
@@ -91,10 +91,10 @@ def name_of(network: Network, snapshot: Snapshot) -> str:
     return network.id if near else network.name
 
 
-def _services(network: Network, snapshot: Snapshot) -> Iterator[Holder]:
-    known = relations(snapshot)
-    tasks = [t for t in known.tasks_in(network.id) if not t.is_over and t.service_id]
-    for service in known.services_on(network):
+def _services(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
+    index = relations(snapshot)
+    tasks = [t for t in index.tasks_in(network.id) if not t.is_over and t.service_id]
+    for service in index.services_on(network):
         own = [t for t in tasks if t.service_id == service.id]
         vip = next((v.address for v in service.virtual_ips if v.network_id == network.id), "")
         line = quoting.join(["docker", "service", "update", "--network-rm", network.name, service.name])
@@ -102,16 +102,21 @@ def _services(network: Network, snapshot: Snapshot) -> Iterator[Holder]:
         cost = f"{plural(count, 'task')} restart{'s' if count == 1 else ''}"
         if network.ingress:
             line, cost = "", "its published ports go through it"
-        yield Holder(
-            Holds.SERVICE, service.name, service.key, address=f"{_bare(vip)} vip" if vip else "", cost=cost, line=line
+        yield NetworkUser(
+            UsageKind.SERVICE,
+            service.name,
+            service.key,
+            address=f"{_bare(vip)} vip" if vip else "",
+            cost=cost,
+            line=line,
         )
         yield from (_task(task, network, snapshot) for task in own)
 
 
-def _task(task: Task, network: Network, snapshot: Snapshot) -> Holder:
+def _task(task: Task, network: Network, snapshot: Snapshot) -> NetworkUser:
     addresses = [a for n in task.networks if n.network_id == network.id for a in n.addresses]
-    return Holder(
-        Holds.TASK,
+    return NetworkUser(
+        UsageKind.TASK,
         relations(snapshot).task_name(task),
         task.key,
         task.node_id,
@@ -120,78 +125,78 @@ def _task(task: Task, network: Network, snapshot: Snapshot) -> Holder:
     )
 
 
-def _containers(network: Network, snapshot: Snapshot) -> Iterator[Holder]:
+def _containers(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
     for container in relations(snapshot).containers_in(network):
         if container.task_id:
             continue  # of a service: told with it; a past task's is history and never starts again
         attached = relations(snapshot).attachment(container, network)
-        runs = container.state in RUNNING
-        yield Holder(
-            Holds.CONTAINER if runs else Holds.STOPPED,
+        running = container.state in RUNNING
+        yield NetworkUser(
+            UsageKind.CONTAINER if running else UsageKind.STOPPED,
             container.name,
             container.key,
             container.node_id,
             snapshot.node_name(container.node_id),
             _bare(attached.ipv4 or attached.ipv6) if attached else "",
-            "it keeps running" if runs else "it stays stopped, and starts without it",
+            "it keeps running" if running else "it stays stopped, and starts without it",
             quoting.join(["docker", "network", "disconnect", network.name, container.name]),
         )
 
 
-def _rest(network: Network, snapshot: Snapshot) -> Iterator[Holder]:
-    told = {c.id for c in relations(snapshot).containers_in(network)}
-    told |= {t.container_id for t in relations(snapshot).tasks_in(network.id)}
+def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
+    listed_ids = {c.id for c in relations(snapshot).containers_in(network)}
+    listed_ids |= {t.container_id for t in relations(snapshot).tasks_in(network.id)}
     balancers = []
-    for end in network.endpoints:
-        if end.container_id in told and end.container_id:
+    for endpoint in network.endpoints:
+        if endpoint.container_id in listed_ids and endpoint.container_id:
             continue
         # The routing mesh has no container either: detaching its sandbox would take a node's published ports away.
-        if end.container_id.endswith("-sbox") or (not end.container_id and end.name.startswith("lb-")):
-            balancers.append(end)
+        if endpoint.container_id.endswith("-sbox") or (not endpoint.container_id and endpoint.name.startswith("lb-")):
+            balancers.append(endpoint)
             continue
-        if end.container_id and not _lost(end.container_id, end.node_id, snapshot):
+        if endpoint.container_id and not _is_stale(endpoint.container_id, endpoint.node_id, snapshot):
             continue
-        yield Holder(
-            Holds.STALE,
-            end.name,
+        yield NetworkUser(
+            UsageKind.STALE,
+            endpoint.name,
             None,
-            end.node_id,
-            snapshot.node_name(end.node_id),
-            _bare(end.ipv4 or end.ipv6),
+            endpoint.node_id,
+            snapshot.node_name(endpoint.node_id),
+            _bare(endpoint.ipv4 or endpoint.ipv6),
             "nothing: its container is gone",
-            quoting.join(["docker", "network", "disconnect", "--force", network.name, end.name]),
+            quoting.join(["docker", "network", "disconnect", "--force", network.name, endpoint.name]),
         )
     for other in snapshot.networks.values():
         if network.config_only and other.config_from == network.name and other.node_id in ("", network.node_id):
             where = snapshot.node_name(other.node_id)
-            yield Holder(Holds.NETWORK, other.name, other.key, other.node_id, where, cost="remove it first")
+            yield NetworkUser(UsageKind.NETWORK, other.name, other.key, other.node_id, where, cost="remove it first")
     if balancers:
         nodes = {b.node_id for b in balancers}
         short = " ".join(f".{_bare(b.ipv4).rpartition('.')[2]}" for b in balancers[:4] if b.ipv4)
-        yield Holder(Holds.BALANCER, balancers[0].name, node=plural(len(nodes), "node"), address=short)
+        yield NetworkUser(UsageKind.BALANCER, balancers[0].name, node=plural(len(nodes), "node"), address=short)
 
 
-def _lost(container_id: str, node_id: str, snapshot: Snapshot) -> bool:
+def _is_stale(container_id: str, node_id: str, snapshot: Snapshot) -> bool:
     """Tells whether an endpoint's container is gone, where its node was asked for containers."""
-    asked = (Kind.CONTAINER, node_id) in snapshot.listed_on
-    return asked and container_id not in snapshot.containers and not container_id.startswith("lb-")
+    listed = (Kind.CONTAINER, node_id) in snapshot.listed_on
+    return listed and container_id not in snapshot.containers and not container_id.startswith("lb-")
 
 
-def lost(network: Network, snapshot: Snapshot) -> tuple[str, ...]:
+def lost_connections(network: Network, snapshot: Snapshot) -> tuple[str, ...]:
     """Connections that would be lost without the network, a sentence each."""
-    known = relations(snapshot)
-    found = []
-    for service in known.services_on(network):
+    index = relations(snapshot)
+    lines = []
+    for service in index.services_on(network):
         only = [
             r.service.name
-            for r in known.reaches(service)
+            for r in index.reaches(service)
             if all(n.id == network.id for n in r.networks) and r.service.name > service.name
         ]
         if only:
-            found.append(f"{service.name} reaches {listing(only, 4)} over this network only.")
+            lines.append(f"{service.name} reaches {listing(only, 4)} over this network only.")
     if network.ingress:
-        found.append("Ports published through the routing mesh stop answering on every node.")
-    return tuple(found)
+        lines.append("Ports published through the routing mesh stop answering on every node.")
+    return tuple(lines)
 
 
 def _bare(address: str) -> str:

@@ -13,8 +13,8 @@ from backends.change.network.requests import (
     NetworkRemove,
 )
 from backends.change.network.users import PREDEFINED
-from backends.change.pruning import check_filters, complete, each, prunes
-from backends.change.story import ANEW, Undo
+from backends.change.plan_summary import UNDO_RECREATE, Undo
+from backends.change.pruning import check_filters, complete, delete_each, prunes
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
 
@@ -28,23 +28,23 @@ def _node_of_container(request: NetworkConnect | NetworkDisconnect, snapshot: Sn
 
 def _node_of_networks(request: NetworkRemove, snapshot: Snapshot) -> str | None:
     """The one node that has them all; none for networks of the swarm."""
-    found = [find_network(snapshot, name) for name in request.names]
-    nodes = {network.node_id if network is not None and not network.is_swarm else "" for network in found}
+    networks = [find_network(snapshot, name) for name in request.names]
+    nodes = {network.node_id if network is not None and not network.is_swarm else "" for network in networks}
     return nodes.pop() if len(nodes) == 1 else ""
 
 
-def _is_made_here(request: NetworkCreate, snapshot: Snapshot) -> bool:
+def _creates_local(request: NetworkCreate, snapshot: Snapshot) -> bool:
     return request.options.text("driver", "bridge") != "overlay" and request.options.text("scope") != "swarm"
 
 
-def _is_of_one_node(request: NetworkRemove, snapshot: Snapshot) -> bool:
-    found = [find_network(snapshot, name) for name in request.names]
-    return any(network is not None and not network.is_swarm for network in found)
+def _removes_local(request: NetworkRemove, snapshot: Snapshot) -> bool:
+    networks = [find_network(snapshot, name) for name in request.names]
+    return any(network is not None and not network.is_swarm for network in networks)
 
 
 def _is_connected(container: str, arguments: tuple[str, ...], snapshot: Snapshot) -> bool:
-    boxes = [one for one in snapshot.containers.values() if one.name == container]
-    return not arguments or any(arguments[0] in (n.network, n.network_id) for one in boxes for n in one.networks)
+    containers = [one for one in snapshot.containers.values() if one.name == container]
+    return not arguments or any(arguments[0] in (n.network, n.network_id) for one in containers for n in one.networks)
 
 
 VERBS = (
@@ -57,7 +57,7 @@ VERBS = (
         check=check.create,
         undo=lambda request, *_: Undo(NetworkRemove(names=(request.name,))),
         after=plan.after_create,
-        is_local=_is_made_here,
+        is_local=_creates_local,
         done="created",
     ),
     Verb(
@@ -70,7 +70,7 @@ VERBS = (
         check=check.connect,
         undo=lambda request, *_: Undo(NetworkDisconnect(network=request.network, container=request.container)),
         needs=frozenset({Kind.CONTAINER}),
-        look=compile.look,
+        probe=compile.verify_write,
         is_local=lambda *_: True,
         node=_node_of_container,
         done=lambda request, _: f"connected to {request.network}",
@@ -86,7 +86,7 @@ VERBS = (
         check=check.disconnect,
         undo=plan.undo_disconnect,
         needs=frozenset({Kind.CONTAINER}),
-        look=compile.look,
+        probe=compile.verify_write,
         is_local=lambda *_: True,
         node=_node_of_container,
         done=lambda request, _: f"disconnected from {request.network}",
@@ -103,7 +103,7 @@ VERBS = (
         undo=plan.undo_remove,
         after=plan.after_remove,
         needs=frozenset({Kind.CONTAINER}),
-        is_local=_is_of_one_node,
+        is_local=_removes_local,
         node=_node_of_networks,
         done="removed",
     ),
@@ -112,11 +112,11 @@ VERBS = (
         "network prune",
         prunes("networks"),
         plan.prune,
-        undo=lambda *_: Undo(note=ANEW),
+        undo=lambda *_: Undo(note=UNDO_RECREATE),
         needs=frozenset({Kind.CONTAINER}),
         check=check_filters,
         complete=complete,
-        steps=each("networks", lambda *now: (network.id for network in plan.pruned(*now))),
+        steps=delete_each("networks", lambda *now: (network.id for network in plan.pruned(*now))),
         is_local=lambda *_: True,
         done="pruned",
         since="1.25",

@@ -47,14 +47,14 @@ def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> It
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         if is_manager(node):
-            sentence = (
+            message = (
                 f"node {node.name} is a cluster manager and is a member of the raft cluster. It must be demoted to "
                 "worker before removal"
             )
-            yield error(sentence, "NODE", f"{command_line('docker node demote', node.name)} first")
+            yield error(message, "NODE", f"{command_line('docker node demote', node.name)} first")
         elif node.state == "ready" and not request.options.flag("force"):
-            sentence = f"node {node.name} is not down and can't be removed"
-            yield error(sentence, "NODE", "docker swarm leave on it first, or --force")
+            message = f"node {node.name} is not down and can't be removed"
+            yield error(message, "NODE", "docker swarm leave on it first, or --force")
 
 
 def _nodes(request: Request, snapshot: Snapshot) -> Iterator[Node]:

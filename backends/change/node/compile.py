@@ -5,15 +5,15 @@ from __future__ import annotations
 import copy
 from collections.abc import Awaitable, Callable, Iterable
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.surroundings import Surroundings
 from backends.change.node.requests import NodeUpdate
 from backends.change.request import ManyNamed
 from backends.change.spec import Spec, assign, mapping
-from backends.change.steps import Recorder, named
+from backends.change.steps import Recorder, name_segment
 
 
-async def update(request: NodeUpdate, recorder: Recorder, around: Surroundings) -> None:
+async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
     """``node update``."""
     options = request.options
 
@@ -33,7 +33,7 @@ async def update(request: NodeUpdate, recorder: Recorder, around: Surroundings) 
     await _edit_nodes((request.name,), edit, recorder)
 
 
-def gives(role: str) -> Callable[[ManyNamed, Recorder, Surroundings], Awaitable[None]]:
+def set_role(role: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
     """Makes the function of ``node promote`` or ``node demote``."""
 
     def edit(spec: Spec, name: str) -> bool:
@@ -47,7 +47,7 @@ def gives(role: str) -> Callable[[ManyNamed, Recorder, Surroundings], Awaitable[
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
     """Reads, edits and writes each node's whole spec; one that need not change is only said so."""
     for name in names:
-        node = await recorder.get(f"/nodes/{named('node', name)}")
+        node = await recorder.get(f"/nodes/{name_segment('node', name)}")
         spec = copy.deepcopy(node.get("Spec") or {})
         if not edit(spec, name):
             recorder.warnings.append(f"Node {node.get('ID', name)} is already a {spec.get('Role')}.")

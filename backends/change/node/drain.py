@@ -16,26 +16,26 @@ from backends.state.wording import duration, listing, plural
 
 _GIB = 1 << 30
 #: Longest start of a task, in seconds, that counts as a measure: longer ones waited for something else.
-_LONGEST_START = 600.0
+_MAX_START_TIME = 600.0
 
 
 @dataclass(frozen=True, slots=True)
-class Moved:
+class DisplacedTasks:
     """The tasks of one service on the node."""
 
     service: Service
     tasks: tuple[Task, ...]
-    to: tuple[str, ...]
+    destinations: tuple[str, ...]
     """Names of the nodes that could take them, the emptiest first; empty where none can."""
-    stays: bool = False
+    stop_only: bool = False
     """True where they only stop: the service is global, or restarts no task."""
-    waits: str = ""
+    pending_reason: str = ""
     """Why they would wait: what keeps every other node from taking them."""
-    pause: str = ""
+    outage: str = ""
     """Effect on users of the service, as a sentence part; empty is none."""
-    rest: int = 0
+    other_tasks: int = 0
     """Number of its tasks on other nodes."""
-    start: float | None = None
+    start_time: float | None = None
     """Seconds that its last start took, from the task's creation until it ran; ``None`` is not known."""
     volumes: tuple[str, ...] = ()
     """Local volumes whose data stay behind."""
@@ -47,25 +47,25 @@ class Moved:
     """Cluster volumes that they need, where only the swarm knows on which nodes these can be had."""
 
     @property
-    def data(self) -> bool:
+    def leaves_data(self) -> bool:
         """True where data stay behind."""
         return bool(self.volumes or self.binds)
 
     @property
     def stranded(self) -> bool:
         """True where no other node can take them."""
-        return not self.stays and not self.to
+        return not self.stop_only and not self.destinations
 
     @property
-    def down(self) -> str:
+    def downtime(self) -> str:
         """Downtime of the service: ``none``, ``~ 8 s``, ``until a node fits``; ``-`` where nothing moves."""
-        if self.stays:
+        if self.stop_only:
             return "-"
-        if self.rest:
+        if self.other_tasks:
             return "none"
         if self.stranded:
             return "until a node fits"
-        return f"~ {duration(self.start)}" if self.start is not None else "a start"
+        return f"~ {duration(self.start_time)}" if self.start_time is not None else "a start"
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,27 +73,27 @@ class Drain:
     """Effects of a drain."""
 
     nodes: tuple[Node, ...]
-    moved: tuple[Moved, ...]
-    standing: tuple[str, ...]
+    moved: tuple[DisplacedTasks, ...]
+    standalone: tuple[str, ...]
     """Containers that are not swarm's: they keep running."""
-    known: bool = True
+    tasks_listed: bool = True
     """False where the tasks were never listed."""
     memory: int = 0
     """Bytes that the tasks that move have reserved."""
     free: int = 0
     """Bytes that nobody has reserved on the nodes that could take some of them."""
-    short: tuple[str, ...] = ()
+    full_networks: tuple[str, ...] = ()
     """Networks that have no free address for the tasks that move."""
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """The summary."""
         names = listing([node.name for node in self.nodes])
-        going = [moved for moved in self.moved if not moved.stays]
-        count, ending = (sum(len(m.tasks) for m in part) for part in (going, [m for m in self.moved if m.stays]))
+        going = [moved for moved in self.moved if not moved.stop_only]
+        count, ending = (sum(len(m.tasks) for m in part) for part in (going, [m for m in self.moved if m.stop_only]))
         if not self.moved:
             return f"No tasks run on {names}; none will be placed there."
-        all_global = all(m.service.mode.is_global for m in self.moved if m.stays)
+        all_global = all(m.service.mode.is_global for m in self.moved if m.stop_only)
         whose = "of global services" if all_global else "of services that are global or never restart"
         also = f" {plural(ending, 'task')} {whose} only stop{'s' if ending == 1 else ''}." if ending else ""
         if not count:
@@ -101,44 +101,44 @@ class Drain:
         it = "it" if count == 1 else "them"
         return f"The swarm stops {plural(count, 'task')} on {names} and starts {it} on other nodes.{also}"
 
-    def know(self) -> Iterator[str]:
+    def warnings(self) -> Iterator[str]:
         """Warnings, one sentence each."""
         for moved in self.moved:
             name = moved.service.name
             if moved.stranded:
-                pause = f"; {moved.pause}" if moved.pause else ""
-                yield f"{plural(len(moved.tasks), 'task')} of {name} would stay pending: {moved.waits}{pause}."
-            for kind, things in (("volume", moved.volumes), ("folder", moved.binds)):
-                if things and not moved.stays:
-                    where = f" on {moved.to[0]}" if len(moved.to) == 1 else " elsewhere"
-                    yield f"{name} uses the local {kind} {listing(things)}. It does not move: it starts empty{where}."
+                pause = f"; {moved.outage}" if moved.outage else ""
+                yield f"{plural(len(moved.tasks), 'task')} of {name} would stay pending: {moved.pending_reason}{pause}."
+            for kind, sources in (("volume", moved.volumes), ("folder", moved.binds)):
+                if sources and not moved.stop_only:
+                    where = f" on {moved.destinations[0]}" if len(moved.destinations) == 1 else " elsewhere"
+                    yield f"{name} uses the local {kind} {listing(sources)}. It does not move: it starts empty{where}."
             if moved.unknown:
                 yield f"{name} may stay pending: only the swarm knows which nodes have {moved.unknown}."
-            if moved.ports and not moved.stays:
+            if moved.ports and not moved.stop_only:
                 yield f"Port {listing(moved.ports)} of {name} moves to another node."
         if self.memory > self.free:
             yield f"Not enough memory elsewhere: {_gib(self.memory)} reserved, {_gib(self.free)} free."
-        if self.short:
-            yield f"No free address in {listing(self.short)}: its tasks could not start."
-        if not self.known:
+        if self.full_networks:
+            yield f"No free address in {listing(self.full_networks)}: its tasks could not start."
+        if not self.tasks_listed:
             yield "Tasks are not listed yet: what moves is unknown."
 
     def facts(self) -> Iterator[tuple[str, str]]:
         """(word, text): room for memory and addresses, and what is not swarm's."""
-        if any(not moved.stays for moved in self.moved):
+        if any(not moved.stop_only for moved in self.moved):
             if self.memory:
                 yield "memory", f"{_gib(self.memory)} move; {_gib(self.free)} free on nodes that can take them"
-            elif self.known:
+            elif self.tasks_listed:
                 yield "memory", "no reservations: what they need is unknown"
-            if not self.short:
+            if not self.full_networks:
                 yield "addresses", "enough on every network"
-        if self.standing:
-            yield "stays", f"{listing(self.standing)}: not in the swarm, keeps running"
+        if self.standalone:
+            yield "stays", f"{listing(self.standalone)}: not in the swarm, keeps running"
 
     @property
-    def data(self) -> bool:
+    def leaves_data(self) -> bool:
         """True where data stay behind."""
-        return any(moved.data and not moved.stays for moved in self.moved)
+        return any(moved.leaves_data and not moved.stop_only for moved in self.moved)
 
 
 def _gib(size: int) -> str:
@@ -153,28 +153,34 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
     leaving = {s: [task for id in ids for task in displaced(snapshot.services[s], id, snapshot)] for s in services}
     without = _without(ids, snapshot)
     load = _load(without)
-    moved = [_moved(snapshot.services[id], tasks, ids, index, without, load) for id, tasks in leaving.items() if tasks]
-    standing = [c.name for id in ids for c in index.containers_on(id) if not c.service_id and c.state == "running"]
+    moved = [
+        _displaced_tasks(snapshot.services[id], tasks, ids, index, without, load)
+        for id, tasks in leaving.items()
+        if tasks
+    ]
+    standalone = [c.name for id in ids for c in index.containers_on(id) if not c.service_id and c.state == "running"]
     # Stranded tasks first, then those that leave data behind.
-    moved.sort(key=lambda m: (not m.stranded, not m.data, bool(m.stays), m.service.name))
-    going = [m for m in moved if not m.stays]
-    memory = sum(m.service.resources.reserve_memory * len(m.tasks) for m in going)
-    takers = {name for m in going for name in m.to}
-    free = sum(_free(node, without) for node in without.nodes.values() if node.name in takers)
-    known = Kind.TASK in snapshot.listed
-    return Drain(tuple(nodes), tuple(moved), tuple(sorted(standing)), known, memory, free, _short(going, index))
+    moved.sort(key=lambda m: (not m.stranded, not m.leaves_data, bool(m.stop_only), m.service.name))
+    moving = [m for m in moved if not m.stop_only]
+    memory = sum(m.service.resources.reserve_memory * len(m.tasks) for m in moving)
+    destinations = {name for m in moving for name in m.destinations}
+    free = sum(_free(node, without) for node in without.nodes.values() if node.name in destinations)
+    tasks_listed = Kind.TASK in snapshot.listed
+    return Drain(
+        tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, _full_networks(moving, index)
+    )
 
 
-def _short(going: Sequence[Moved], index: Relations) -> tuple[str, ...]:
+def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:
     """Overlays without room: a task gets its new address before the old one is given back."""
-    wanted: dict[str, int] = {}
-    for moved in going:
+    needed: dict[str, int] = {}
+    for moved in moving:
         for network in index.networks_of(moved.service):
             if network.is_swarm and network.driver == "overlay":
-                wanted[network.id] = wanted.get(network.id, 0) + len(moved.tasks)
+                needed[network.id] = needed.get(network.id, 0) + len(moved.tasks)
     networks = index.snapshot.networks
     short = []
-    for id, count in wanted.items():
+    for id, count in needed.items():
         free = index.addresses(networks[id]).free if id in networks else None
         if free is not None and free < count:
             short.append(networks[id].name)
@@ -183,12 +189,12 @@ def _short(going: Sequence[Moved], index: Relations) -> tuple[str, ...]:
 
 def _load(snapshot: Snapshot) -> dict[str, int]:
     """Counts the tasks of each node, by name."""
-    found = {node.name: 0 for node in snapshot.nodes.values()}
+    counts = {node.name: 0 for node in snapshot.nodes.values()}
     for task in snapshot.tasks.values():
         node = snapshot.nodes.get(task.node_id)
         if node is not None and not task.is_over:
-            found[node.name] += 1
-    return found
+            counts[node.name] += 1
+    return counts
 
 
 def _free(node: Node, snapshot: Snapshot) -> int:
@@ -206,26 +212,39 @@ def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
     return replace(snapshot, nodes=nodes, tasks=tasks)
 
 
-def _moved(
+def _displaced_tasks(
     service: Service, tasks: Sequence[Task], ids: set[str], index: Relations, without: Snapshot, load: dict[str, int]
-) -> Moved:
+) -> DisplacedTasks:
     data = local_data(service, index.snapshot, {task.node_id for task in tasks})
     volumes, binds = (tuple(m.source or m.target for m in data if m.type == kind) for kind in ("volume", "bind"))
     ports = tuple(f"{p.published}/{p.protocol}" for p in service.ports if p.mode == "host" and p.published)
     if not moves_away(service):
-        return Moved(service, tuple(tasks), (), True, volumes=volumes, binds=binds, ports=ports)
+        return DisplacedTasks(service, tuple(tasks), (), True, volumes=volumes, binds=binds, ports=ports)
     where = placement(service, without)
-    to = tuple(sorted((node.name for node in where.fitting), key=lambda name: (load.get(name, 0), name)))
+    destinations = tuple(sorted((node.name for node in where.fitting), key=lambda name: (load.get(name, 0), name)))
     live = [t for t in index.tasks_of(service.id) if t.state == "running" and t.desired_state == "running"]
     rest = sum(1 for task in live if task.node_id not in ids)
     starts = [t.since - t.created for t in live if t.since is not None and t.created is not None]
-    start = min((s for s in starts if 0 <= s <= _LONGEST_START), default=None)
-    waits = "" if to else where.summary
-    pause = "" if rest else _pause(start, bool(to))
-    return Moved(service, tuple(tasks), to, False, waits, pause, rest, start, volumes, binds, ports, where.unknown)
+    start = min((s for s in starts if 0 <= s <= _MAX_START_TIME), default=None)
+    pending_reason = "" if destinations else where.summary
+    outage = "" if rest else _describe_outage(start, bool(destinations))
+    return DisplacedTasks(
+        service,
+        tuple(tasks),
+        destinations,
+        False,
+        pending_reason,
+        outage,
+        rest,
+        start,
+        volumes,
+        binds,
+        ports,
+        where.unknown,
+    )
 
 
-def _pause(start: float | None, fits: bool) -> str:
+def _describe_outage(start: float | None, fits: bool) -> str:
     if not fits:
         return "it is down until a node can take it"
     if start is None:

@@ -13,31 +13,31 @@ from backends.change.names import find_node
 from backends.change.node.drain import drain
 from backends.change.node.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
+from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import task_counts, task_summary
 from backends.change.spec import as_object
 from backends.change.steps import Compiled
-from backends.change.story import PlanRefusal, Story, Undo
 from backends.model import Node, Snapshot
-from backends.redaction import redacted_word
+from backends.redaction import redacted_argument
 from backends.state.wording import listing
 
 
-def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``node update``."""
     options, nodes = request.options, _nodes((request.name,), snapshot)
     name = nodes[0].name if nodes else request.name
     role, availability = options.text("role"), options.text("availability")
-    story = Story(f"Update {name}", ())
+    description = PlanSummary(f"Update {name}", ())
     if role and nodes and is_manager(nodes[0]) is not (role == "manager"):
-        story = demote((request.name,), snapshot) if role == "worker" else promote((request.name,), snapshot)
+        description = demote((request.name,), snapshot) if role == "worker" else promote((request.name,), snapshot)
     if availability:
-        story = _joined(story, _available(availability, name, nodes, snapshot))
+        description = _merge(description, _availability_summary(availability, name, nodes, snapshot))
         if availability == "active" and compiled is not None and (counts := task_counts(compiled.effects)):
-            story = replace(story, main=(*story.main, f"{task_summary(counts)}."))
+            description = replace(description, main=(*description.main, f"{task_summary(counts)}."))
     added, removed = options.values("label-add"), options.values("label-rm")
     if added or removed:
-        lines = [f"Sets label {redacted_word(text)}." for text in added] + [
+        lines = [f"Sets label {redacted_argument(text)}." for text in added] + [
             f"Removes label {text}." for text in removed
         ]
         summary = task_summary(task_counts(compiled.effects)) if compiled is not None else ""
@@ -48,107 +48,109 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             cause = "their constraints or an outdated spec" if Action.REPLACE in actions else "their constraints"
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of {cause}, {summary}." if summary else unaffected)
-        story = _joined(story, Story(f"Label {name}", tuple(lines)))
-    return story
+        description = _merge(description, PlanSummary(f"Label {name}", tuple(lines)))
+    return description
 
 
-def _joined(one: Story, other: Story) -> Story:
+def _merge(first: PlanSummary, second: PlanSummary) -> PlanSummary:
     """Joins the stories of several flags."""
-    if not one.main:
-        return other
+    if not first.main:
+        return second
     return replace(
-        one,
-        title=f"Update {one.title.partition(' ')[2]}",
-        main=(*one.main, *other.main),
-        know=(*one.know, *other.know),
-        facts=(*one.facts, *other.facts),
-        drain=one.drain or other.drain,
+        first,
+        title=f"Update {first.title.partition(' ')[2]}",
+        main=(*first.main, *second.main),
+        cautions=(*first.cautions, *second.cautions),
+        facts=(*first.facts, *second.facts),
+        drain=first.drain or second.drain,
     )
 
 
-def _available(wanted: str, name: str, nodes: Sequence[Node], snapshot: Snapshot) -> Story:
-    if wanted == "pause":
-        sentence = f"Places no new tasks on {name}; running tasks stay."
-        return Story(f"Pause {name}", (sentence,))
-    if wanted != "drain":
-        sentence = f"Allows new tasks on {name} again; running ones do not move there."
-        return Story(f"Activate {name}", (sentence,))
+def _availability_summary(availability: str, name: str, nodes: Sequence[Node], snapshot: Snapshot) -> PlanSummary:
+    if availability == "pause":
+        message = f"Places no new tasks on {name}; running tasks stay."
+        return PlanSummary(f"Pause {name}", (message,))
+    if availability != "drain":
+        message = f"Allows new tasks on {name} again; running ones do not move there."
+        return PlanSummary(f"Activate {name}", (message,))
     effects = drain(nodes, snapshot)
     kind = "a manager" if any(is_manager(node) for node in nodes) else "a worker"
     quorum = f"unchanged: {name} stays {kind}; {votes(snapshot)}"
-    return Story(
+    return PlanSummary(
         f"Drain {name}",
-        (effects.sentence,),
+        (effects.message,),
         drain=effects,
-        know=tuple(effects.know()),
+        cautions=tuple(effects.warnings()),
         facts=(("quorum", quorum), *effects.facts()),
     )
 
 
-def promote(names: Sequence[str], snapshot: Snapshot) -> Story:
+def promote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
     """``node promote``, and ``update --role manager``."""
     nodes = [node for node in _nodes(names, snapshot) if not is_manager(node)]
     change = promoting(nodes, snapshot)
-    makes = f"Makes {_named(names, snapshot)} {'a manager' if len(names) == 1 else 'managers'}."
-    return _roles(f"Promote {_named(names, snapshot)}", makes, change, ())
+    message = f"Makes {_display_names(names, snapshot)} {'a manager' if len(names) == 1 else 'managers'}."
+    return _role_summary(f"Promote {_display_names(names, snapshot)}", message, change, ())
 
 
-def demote(names: Sequence[str], snapshot: Snapshot) -> Story:
+def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
     """``node demote``, and ``update --role worker``."""
     nodes = [node for node in _nodes(names, snapshot) if is_manager(node)]
     change = demoting(nodes, snapshot)
-    makes = f"Makes {_named(names, snapshot)} {'a worker' if len(names) == 1 else 'workers'}."
-    return _roles(f"Demote {_named(names, snapshot)}", makes, change, _left(nodes, change, snapshot))
+    message = f"Makes {_display_names(names, snapshot)} {'a worker' if len(names) == 1 else 'workers'}."
+    return _role_summary(
+        f"Demote {_display_names(names, snapshot)}", message, change, _demotion_warnings(nodes, change, snapshot)
+    )
 
 
-def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``node rm``."""
     nodes = _nodes(request.names, snapshot)
-    names = _named(request.names, snapshot)
+    names = _display_names(request.names, snapshot)
     lines = [f"Removes {names} from the swarm; to come back it has to join again, with a token."]
     lines += [f"{node.name} is {node.state}." for node in nodes]
     effects = drain([node for node in nodes if node.state == "ready"], snapshot)
     managers = [node for node in nodes if is_manager(node)]
     change = demoting(managers, snapshot) if managers else None
     if effects.moved:
-        lines.append(effects.sentence)
+        lines.append(effects.message)
     if change is not None:
-        lines.append(change.sentence)
-    refusal = fatal(change) if change is not None else None
-    return Story(
+        lines.append(change.message)
+    refusal = quorum_refusal(change) if change is not None else None
+    return PlanSummary(
         f"Remove {names}",
         tuple(lines),
         refusal=refusal,
         quorum=change,
         drain=effects if effects.moved else None,
-        know=tuple(effects.know()) if effects.moved else (),
+        cautions=tuple(effects.warnings()) if effects.moved else (),
     )
 
 
-def _left(nodes: Sequence[Node], change: QuorumChange, snapshot: Snapshot) -> list[str]:
+def _demotion_warnings(nodes: Sequence[Node], change: QuorumChange, snapshot: Snapshot) -> list[str]:
     """Warnings about managers that are demoted."""
-    found = []
+    warnings = []
     if any(node.id == snapshot.node_id for node in nodes):
-        found.append("This session is connected to it: the swarm can no longer be seen or changed from here.")
-    return [*found, *led(nodes, change)]
+        warnings.append("This session is connected to it: the swarm can no longer be seen or changed from here.")
+    return [*warnings, *leader_warning(nodes, change)]
 
 
-def led(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
+def leader_warning(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
     """Tells that another leader is elected, where there is a majority to elect one."""
-    elected = change.after.held and any(node.is_leader for node in nodes)
+    elected = change.after.has_quorum and any(node.is_leader for node in nodes)
     return ["It is the leader: another manager is elected."] if elected else []
 
 
-def _roles(title: str, makes: str, change: QuorumChange, know: Sequence[str]) -> Story:
-    refusal = fatal(change)
+def _role_summary(title: str, message: str, change: QuorumChange, cautions: Sequence[str]) -> PlanSummary:
+    refusal = quorum_refusal(change)
     # The safe ways of what is refused are told by the refusal.
-    ways = [] if refusal is not None else [f"{way[:1].upper()}{way[1:]}." for way in change.ways]
-    return Story(title, (makes, change.sentence), refusal=refusal, quorum=change, know=(*know, *ways))
+    advice = [] if refusal is not None else [f"{way[:1].upper()}{way[1:]}." for way in change.alternatives]
+    return PlanSummary(title, (message, change.message), refusal=refusal, quorum=change, cautions=(*cautions, *advice))
 
 
-def fatal(change: QuorumChange) -> PlanRefusal | None:
+def quorum_refusal(change: QuorumChange) -> PlanRefusal | None:
     if change.lost or (change.before.managers and not change.after.managers):
-        return PlanRefusal(change.sentence, change.ways)
+        return PlanRefusal(change.message, change.alternatives)
     return None
 
 
@@ -156,7 +158,7 @@ def _nodes(names: Sequence[str], snapshot: Snapshot) -> list[Node]:
     return [node for node in (find_node(snapshot, name) for name in names) if node is not None]
 
 
-def _named(names: Sequence[str], snapshot: Snapshot) -> str:
+def _display_names(names: Sequence[str], snapshot: Snapshot) -> str:
     """Host names for IDs and ``self``."""
     found = [find_node(snapshot, name) for name in names]
     return listing([node.name if node is not None else name for node, name in zip(found, names, strict=True)])
@@ -167,22 +169,22 @@ def undo_update(request: NodeUpdate, compiled: Compiled, snapshot: Snapshot) -> 
     if not compiled.changed:
         return Undo()
     before, after = as_object(compiled.changed[0].before), as_object(compiled.changed[0].after)
-    given: dict[str, list[str]] = {}
+    flags: dict[str, list[str]] = {}
     for flag, field in (("availability", "Availability"), ("role", "Role")):
         if before.get(field) != after.get(field):
-            given[flag] = [str(before.get(field, ""))]
-    was, now = as_object(before.get("Labels")), as_object(after.get("Labels"))
-    given["label-add"] = [f"{key}={value}" for key, value in was.items() if now.get(key) != value]
-    given["label-rm"] = [key for key in now if key not in was]
-    options = OptionSet.of(NodeUpdate.flags, {flag: values for flag, values in given.items() if values})
+            flags[flag] = [str(before.get(field, ""))]
+    old_labels, new_labels = as_object(before.get("Labels")), as_object(after.get("Labels"))
+    flags["label-add"] = [f"{key}={value}" for key, value in old_labels.items() if new_labels.get(key) != value]
+    flags["label-rm"] = [key for key in new_labels if key not in old_labels]
+    options = OptionSet.of(NodeUpdate.flags, {flag: values for flag, values in flags.items() if values})
     note = "tasks do not come back by themselves" if after.get("Availability") == "drain" else ""
     return Undo(NodeUpdate(name=request.name, options=options), note)
 
 
-def undo_role(back: type[NodePromote | NodeDemote], compiled: Compiled) -> Undo:
+def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Undo:
     """Gives the nodes whose role changes the other one again."""
     names = tuple(target.name for target in compiled.changed)
-    return Undo(back(names=names)) if names else Undo()
+    return Undo(inverse(names=names)) if names else Undo()
 
 
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:

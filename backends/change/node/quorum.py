@@ -32,7 +32,7 @@ class Votes:
         return self.reachable - self.needed
 
     @property
-    def held(self) -> bool:
+    def has_quorum(self) -> bool:
         """True with a quorum."""
         return self.managers > 0 and self.spare >= 0
 
@@ -40,7 +40,7 @@ class Votes:
         up = f"{self.reachable} of {plural(self.managers, 'manager')} up"
         if not self.managers:
             return "no manager"
-        if not self.held:
+        if not self.has_quorum:
             return f"{up}, {self.needed} needed: no quorum"
         return f"{up}, {self.needed} needed, {'none' if not self.spare else self.spare} may fail"
 
@@ -53,9 +53,9 @@ class QuorumChange:
     after: Votes
     lost: bool
     """True where the quorum would be lost."""
-    sentence: str
+    message: str
     """The effect, for the plan."""
-    ways: tuple[str, ...] = ()
+    alternatives: tuple[str, ...] = ()
     """Safer ways, where the quorum is lost or gets weaker."""
 
 
@@ -80,7 +80,7 @@ def demoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
     going = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
     after = Votes(before.managers - len(going), before.reachable - sum(map(is_reachable, going)))
-    return _change(before, after, f"demoting {_names(going)}", _first(snapshot, going))
+    return _change(before, after, f"demoting {_names(going)}", _precautions(snapshot, going))
 
 
 def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
@@ -91,8 +91,8 @@ def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
         after = Votes(0, 0)
     else:
         after = Votes(before.managers, before.reachable - sum(map(is_reachable, going)))
-    first = _first(snapshot, going)
-    if after.managers and demoting(going, snapshot).after.held:
+    first = _precautions(snapshot, going)
+    if after.managers and demoting(going, snapshot).after.has_quorum:
         command = command_line("docker node demote", *(node.name for node in going))
         first = (f"demote it first, so that it leaves the count: {command}", *first)
     return _change(before, after, f"{_names(going)} leaving", first)
@@ -111,7 +111,7 @@ def _names(nodes: list[Node]) -> str:
     return listing([node.name for node in nodes]) or "nobody"
 
 
-def _first(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
+def _precautions(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
     """Steps that would make it safe."""
     leaving = {node.id for node in going}
     others = [n for n in snapshot.nodes.values() if n.id not in leaving]
@@ -119,32 +119,32 @@ def _first(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
     down = sorted(n.name for n in others if is_manager(n) and not is_reachable(n))
     if workers:
         names = f", {' or '.join(workers[:2])}" if len(workers) > 1 else ""
-        ways = [f"promote another node first{names}: {command_line('docker node promote', workers[0])}"]
+        steps = [f"promote another node first{names}: {command_line('docker node promote', workers[0])}"]
     else:
-        ways = ["add another manager first: docker swarm join-token manager"]
+        steps = ["add another manager first: docker swarm join-token manager"]
     if down:
-        ways.append(f"bring back {listing(down, 3)} first")
-    return tuple(ways)
+        steps.append(f"bring back {listing(down, 3)} first")
+    return tuple(steps)
 
 
-def _change(before: Votes, after: Votes, what: str, first: tuple[str, ...]) -> QuorumChange:
-    lost = before.held and not after.held
+def _change(before: Votes, after: Votes, action: str, precautions: tuple[str, ...]) -> QuorumChange:
+    lost = before.has_quorum and not after.has_quorum
     if after.managers == 0:
-        sentence = f"No manager would be left after {what}: the swarm would be gone."
+        message = f"No manager would be left after {action}: the swarm would be gone."
     elif lost:
-        sentence = (
-            f"The swarm would lose its quorum by {what}: {after}. Tasks keep running, but nothing can be changed."
+        message = (
+            f"The swarm would lose its quorum by {action}: {after}. Tasks keep running, but nothing can be changed."
         )
     elif after == before:
-        sentence = f"Managers unchanged: {after}."
+        message = f"Managers unchanged: {after}."
     else:
-        sentence = f"Managers: {before}; then {after}."
-    return QuorumChange(before, after, lost, sentence, _ways(before, after, lost, first))
+        message = f"Managers: {before}; then {after}."
+    return QuorumChange(before, after, lost, message, _alternatives(before, after, lost, precautions))
 
 
-def _ways(before: Votes, after: Votes, lost: bool, first: tuple[str, ...]) -> tuple[str, ...]:
+def _alternatives(before: Votes, after: Votes, lost: bool, precautions: tuple[str, ...]) -> tuple[str, ...]:
     if lost or after.managers == 0:
-        return first
+        return precautions
     if after.managers % 2 == 0 and after.managers != before.managers:
         return (
             f"{after.managers} managers tolerate no more failures than {after.managers - 1}: an odd number is better",

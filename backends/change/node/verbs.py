@@ -7,9 +7,9 @@ from collections.abc import Callable
 from backends.change.cli.flags import OptionSet, Source
 from backends.change.node import check, compile, plan
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
+from backends.change.plan_summary import UNDO_REJOIN, Undo
 from backends.change.request import Request
 from backends.change.steps import Compiled, removes
-from backends.change.story import JOIN_ANEW, Undo
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
 
@@ -18,8 +18,8 @@ _TASKS = frozenset({Kind.TASK})
 
 
 def _updated(request: NodeUpdate, compiled: Compiled) -> str:
-    wanted = "" if "role" in request.options else request.options.text("availability").lower()
-    return {"drain": "drained", "pause": "paused", "active": "takes tasks again"}.get(wanted, "updated")
+    availability = "" if "role" in request.options else request.options.text("availability").lower()
+    return {"drain": "drained", "pause": "paused", "active": "takes tasks again"}.get(availability, "updated")
 
 
 def _with_role(role: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
@@ -49,7 +49,7 @@ VERBS = (
         check=check.update,
         undo=plan.undo_update,
         needs=_TASKS,
-        goes_on=lambda request: "role" in request.options or _is_drain(request),
+        is_watched=lambda request: "role" in request.options or _is_drain(request),
         after=plan.after_update,
         milder=_pause,
         done=_updated,
@@ -57,7 +57,7 @@ VERBS = (
     Verb(
         NodePromote,
         "node promote",
-        compile.gives("manager"),
+        compile.set_role("manager"),
         lambda request, snapshot, _: plan.promote(request.names, snapshot),
         "NODE [NODE...]",
         _NODE,
@@ -65,13 +65,13 @@ VERBS = (
         check=check.promote,
         undo=lambda _, compiled, __: plan.undo_role(NodeDemote, compiled),
         needs=_TASKS,
-        goes_on=lambda _: True,
+        is_watched=lambda _: True,
         done="promoted",
     ),
     Verb(
         NodeDemote,
         "node demote",
-        compile.gives("worker"),
+        compile.set_role("worker"),
         lambda request, snapshot, _: plan.demote(request.names, snapshot),
         "NODE [NODE...]",
         _NODE,
@@ -79,7 +79,7 @@ VERBS = (
         check=check.demote,
         undo=lambda _, compiled, __: plan.undo_role(NodePromote, compiled),
         needs=_TASKS,
-        goes_on=lambda _: True,
+        is_watched=lambda _: True,
         done="demoted",
     ),
     Verb(
@@ -90,7 +90,7 @@ VERBS = (
         "NODE [NODE...]",
         _NODE,
         check=check.remove,
-        undo=lambda *_: Undo(note=JOIN_ANEW),
+        undo=lambda *_: Undo(note=UNDO_REJOIN),
         needs=_TASKS,
         done="removed",
     ),

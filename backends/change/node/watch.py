@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from backends.change.service.convergence import Convergence, Progress
+from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.model import Kind, Node, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import plural
@@ -24,15 +24,15 @@ class NodeWatch:
     """``manager`` or ``worker`` where that changes."""
 
 
-def judge_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
+def evaluate_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
     """Judges a node's change by a snapshot."""
     if watch.role == "worker" and watch.node_id == snapshot.node_id and snapshot.manager_problem:
-        return Convergence(Progress.CONVERGED, f"{watch.name} is a worker: the swarm cannot be seen from it.")
+        return Convergence(ConvergenceState.CONVERGED, f"{watch.name} is a worker: the swarm cannot be seen from it.")
     node = snapshot.nodes.get(watch.node_id)
     if node is None:
-        return Convergence(Progress.GONE, f"{watch.name} is gone.")
+        return Convergence(ConvergenceState.GONE, f"{watch.name} is gone.")
     if node.version <= watch.version:
-        return Convergence(Progress.WORKING, f"Waiting for the change of {watch.name}.")
+        return Convergence(ConvergenceState.WORKING, f"Waiting for the change of {watch.name}.")
     if watch.role:
         return _role(watch, node)
     return _drained(watch, node, snapshot)
@@ -41,20 +41,20 @@ def judge_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
 def _role(watch: NodeWatch, node: Node) -> Convergence:
     if watch.role == "manager":
         if node.manager is not None and node.manager.reachability == "reachable":
-            return Convergence(Progress.CONVERGED, f"{node.name} is a manager.")
-        return Convergence(Progress.WORKING, f"{node.name} is becoming a manager.")
+            return Convergence(ConvergenceState.CONVERGED, f"{node.name} is a manager.")
+        return Convergence(ConvergenceState.WORKING, f"{node.name} is becoming a manager.")
     if node.manager is None:
-        return Convergence(Progress.CONVERGED, f"{node.name} is a worker.")
-    return Convergence(Progress.WORKING, f"{node.name} is becoming a worker.")
+        return Convergence(ConvergenceState.CONVERGED, f"{node.name} is a worker.")
+    return Convergence(ConvergenceState.WORKING, f"{node.name} is becoming a worker.")
 
 
 def _drained(watch: NodeWatch, node: Node, snapshot: Snapshot) -> Convergence:
     if not watch.drained or node.state != "ready":
         # Tasks of a node that is down are unknown: do not wait for them.
-        return Convergence(Progress.CONVERGED, f"{node.name} is {node.availability}.")
+        return Convergence(ConvergenceState.CONVERGED, f"{node.name} is {node.availability}.")
     if Kind.TASK not in snapshot.listed:
-        return Convergence(Progress.WORKING, f"Waiting for the tasks of {node.name}.")
+        return Convergence(ConvergenceState.WORKING, f"Waiting for the tasks of {node.name}.")
     tasks = [t for t in relations(snapshot).tasks_on(node.id) if not t.is_over]
     if tasks:
-        return Convergence(Progress.WORKING, f"{plural(len(tasks), 'task')} left on {node.name}.")
-    return Convergence(Progress.CONVERGED, f"{node.name} is empty.")
+        return Convergence(ConvergenceState.WORKING, f"{plural(len(tasks), 'task')} left on {node.name}.")
+    return Convergence(ConvergenceState.CONVERGED, f"{node.name} is empty.")

@@ -8,7 +8,7 @@ from operator import attrgetter
 
 from backends.change.predict.effects import Action, PredictedEffect
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
-from backends.state.placement import generic_of, matches, placement, reserved, room
+from backends.state.placement import capacity, generic_of, matches, placement, reserved
 from backends.state.relations import relations
 from backends.state.wording import listing
 
@@ -44,7 +44,7 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
     for task in snapshot.tasks.values():
         if task.state == "pending" and task.desired_state not in ("shutdown", "remove") and task.id not in ended:
             waiting.setdefault(task.service_id, []).append(task.node_id)
-    freed = {old.node_id for id in ended if (old := snapshot.tasks.get(id)) is not None and old.holds_room}
+    freed = {old.node_id for id in ended if (old := snapshot.tasks.get(id)) is not None and old.holds_resources}
     if not (waiting and freed):
         return
     after = _without(ended, snapshot)
@@ -59,7 +59,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
     """Corrects the effects on one service, given with its new spec, for successors that stay pending."""
     start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
-    placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_room or start_first}
+    placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_resources or start_first}
     replaced = [e.id for e in effects if e.action in _REPLACED and e.id in placed and not e.note]
     if not replaced or not snapshot.nodes:
         return list(effects)
@@ -86,7 +86,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
         stuck = set(replaced)
     else:
         uncontested = replace(snapshot, nodes={id: n for id, n in snapshot.nodes.items() if id not in contested})
-        more = room(service, uncontested).more
+        more = capacity(service, uncontested).more
         added = sum(effect.count for effect in effects if effect.action is Action.START)
         needed = len(replaced)
         if start_first:  # one free place is enough as long as each old task that stops makes room for the next
@@ -124,7 +124,7 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
     has = old.resources or snapshot.services.get(old.service_id, service).resources
     generic = all(generic_of(kind)(has) >= count for kind, count in wants.reserve_generic)
     enough = generic and all(amount(has) >= amount(wants) for amount, _ in _RESOURCES)
-    return enough and old.holds_room and node is not None and node.takes_tasks and matches(service, node)
+    return enough and old.holds_resources and node is not None and node.takes_tasks and matches(service, node)
 
 
 def contended(
@@ -151,7 +151,7 @@ def contended(
     ]
     for name, own in new.items():
         service, rivals = services[name], [other for other in new if other != name and nodes[other] & nodes[name]]
-        more = None if service.mode.is_global or name in warned else room(service, after).more
+        more = None if service.mode.is_global or name in warned else capacity(service, after).more
         if more is not None and more < counts[name]:
             moved = [effect for effect in own if effect.action is Action.MOVE]
             yield from may_stay_pending(

@@ -31,7 +31,7 @@ async def created(name: str, body: Spec, inspector: Inspector) -> list[Predicted
     return effects + [PredictedEffect(Action.CREATE, "volume", "", "", node, name, path) for path in paths]
 
 
-def acted(
+def action_effects(
     act: str, params: Mapping[str, str], body: Spec, details: Spec, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
     """``POST /containers/ID/ACT``, or ``DELETE`` as the act ``remove``, on a container as it was inspected."""
@@ -75,8 +75,8 @@ def acted(
     elif act == "rename":
         yield effect(Action.CHANGE, "Name")
     elif act == "update":
-        given = {key: value for key, value in body.items() if (value["Name"] if key == "RestartPolicy" else value)}
-        if fields := [f"HostConfig.{key}" for key, value in given.items() if host.get(key) != value]:
+        updates = {key: value for key, value in body.items() if (value["Name"] if key == "RestartPolicy" else value)}
+        if fields := [f"HostConfig.{key}" for key, value in updates.items() if host.get(key) != value]:
             yield effect(Action.CHANGE, *fields)
 
 

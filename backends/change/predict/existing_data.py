@@ -33,8 +33,8 @@ async def with_missed_data(
     starts = any(effect.starts_task and effect.certain and effect.owner == service.name for effect in effects)
     if missed and not starts and not placement(service, snapshot).fitting:
         missed = [replace(effect, certain=False) for effect in missed]
-    known = {(effect.action, effect.kind, effect.name, service.name) for effect in missed}
-    return [*(e for e in effects if (e.action, e.kind, e.name, e.owner.partition(".")[0]) not in known), *missed]
+    replaced = {(effect.action, effect.kind, effect.name, service.name) for effect in missed}
+    return [*(e for e in effects if (e.action, e.kind, e.name, e.owner.partition(".")[0]) not in replaced), *missed]
 
 
 async def _missed_data(

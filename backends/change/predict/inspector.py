@@ -98,7 +98,7 @@ class Inspector:
                 self._unreadable.add(node_id)
         return None
 
-    async def reachable(self, path: str, node_id: str) -> list[Spec] | None:
+    async def try_objects(self, path: str, node_id: str) -> list[Spec] | None:
         """The members of a listing of any node; ``None`` where that node cannot be read."""
         try:
             return await self.objects(path, node_id)

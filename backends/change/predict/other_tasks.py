@@ -25,7 +25,7 @@ _ENDING = (Action.STOP, Action.REPLACE, Action.MOVE, Action.EVICT)
 _STARTING = (Action.START, Action.REPLACE, Action.MOVE, Action.EVICT)
 _IGNORES_COMPLETED_SINCE = (29, 6)
 #: Tasks of one service that are counted on one node; it bounds the work for a huge scale-up.
-_MOST_NEW_CLAIMS = 1000
+_MAX_NEW_CLAIMS = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,7 @@ class _Claim:
 
     @property
     def runs(self) -> bool:
-        return self.task is not None and self.task.holds_room
+        return self.task is not None and self.task.holds_resources
 
     @property
     def may_run(self) -> bool:
@@ -60,7 +60,7 @@ def affected_services(snapshot: Snapshot) -> list[str]:
         for service in snapshot.services.values()
         if needs_room(service) or service.is_job or (service.update and not service.update.state.endswith("completed"))
     }
-    reserving = (task for task in snapshot.tasks.values() if task.holds_room)
+    reserving = (task for task in snapshot.tasks.values() if task.holds_resources)
     return sorted(ids | {task.service_id for task in reserving if task.resources and _reserves(task.resources)})
 
 
@@ -79,31 +79,31 @@ def affected(
     """The further effects of a plan that may write the nodes with the IDs ``written``. ``services``, by name, and the
     snapshot's nodes are as the plan leaves them."""
 
-    def on(node_ids: Set[str]) -> list[PredictedEffect]:
-        found: list[PredictedEffect] = []
+    def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
+        side_effects: list[PredictedEffect] = []
         for _ in range(2):  # the tasks that the first round starts may be rejected in turn
-            causes = [*effects, *found]
+            causes = [*effects, *side_effects]
             ended = {e.id for e in causes if e.kind == "task" and e.action in _ENDING and e.certain}
             new = _new_claims(causes, services, snapshot)
-            found = [
+            side_effects = [
                 effect
                 for id, node in snapshot.nodes.items()
                 if node.availability == "active" and (id in node_ids or new[id])
                 for effect in _enforced(node, ended, new[id], services, snapshot, id in node_ids, several_writes)
             ]
-            found = [*dict.fromkeys(found), *_admitted([*effects, *found], snapshot)]
-            found += _resumed([*effects, *found], snapshot)
-            found += _jobs_reconciled([*effects, *found], snapshot)
-            if not found:
+            side_effects = [*dict.fromkeys(side_effects), *_admitted([*effects, *side_effects], snapshot)]
+            side_effects += _resumed([*effects, *side_effects], snapshot)
+            side_effects += _jobs_reconciled([*effects, *side_effects], snapshot)
+            if not side_effects:
                 break
-        return found
+        return side_effects
 
     # The swarm also writes a node when the first task of an overlay network arrives there, or the last one leaves.
     attached = {service.name for service in (*snapshot.services.values(), *services.values()) if service.networks}
-    found = on(written)
-    if any(effect.kind == "task" and effect.owner in attached for effect in (*effects, *found)):
-        return on(snapshot.nodes.keys())
-    return found
+    side_effects = effects_on(written)
+    if any(effect.kind == "task" and effect.owner in attached for effect in (*effects, *side_effects)):
+        return effects_on(snapshot.nodes.keys())
+    return side_effects
 
 
 def unsettled(
@@ -182,7 +182,7 @@ def _new_claims(
             if service.mode.is_global:
                 claims[node.id] += [claim] * (node.name in named)
             elif not is_too_small(node, claim.resources):
-                claims[node.id] += [claim] * min(ceil(count / len(eligible)), _MOST_NEW_CLAIMS)
+                claims[node.id] += [claim] * min(ceil(count / len(eligible)), _MAX_NEW_CLAIMS)
     return claims
 
 
@@ -211,15 +211,15 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
     """The rest of the updates that wait for a pending task which may start."""
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
-    known = {effect.id for effect in effects}
+    seen = {effect.id for effect in effects}
     services = (service for service in snapshot.services.values() if service.name in starting)
-    return [effect for each in services for effect in tasks.update_resumed(each, snapshot) if effect.id not in known]
+    return [effect for each in services for effect in tasks.update_resumed(each, snapshot) if effect.id not in seen]
 
 
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
     """The further effects on global jobs of which a task may end. A job that the plan writes starts over instead."""
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}
-    known = {(effect.owner, effect.node) for effect in of_tasks}
+    seen = {(effect.owner, effect.node) for effect in of_tasks}
     jobs = (each for each in snapshot.services.values() if each.mode is Mode.GLOBAL_JOB and each.name in names)
-    return [e for job in jobs for e in tasks.job_reconciled(job, snapshot) if (e.owner, e.node) not in known]
+    return [e for job in jobs for e in tasks.job_reconciled(job, snapshot) if (e.owner, e.node) not in seen]

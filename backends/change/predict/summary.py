@@ -124,12 +124,12 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
     for certain in (True, False):
         if group := [effect for effect in effects if effect.action is Action.ABANDON and effect.certain is certain]:
             owners, names = (listing(sorted({getattr(e, part) for e in group})) for part in ("owner", "name"))
-            places = "; ".join(dict.fromkeys(effect.note for effect in group if effect.note))
+            locations = "; ".join(dict.fromkeys(effect.note for effect in group if effect.note))
             if certain:
                 nodes = listing(sorted({effect.node for effect in group}))
-                yield f"The data in {names} stays on {nodes}: {owners} {'starts' if places else 'moves'} without it."
+                yield f"The data in {names} stays on {nodes}: {owners} {'starts' if locations else 'moves'} without it."
             else:
-                advice = f" {places}: a placement constraint keeps a service with its data." if places else ""
+                advice = f" {locations}: a placement constraint keeps a service with its data." if locations else ""
                 yield f"{owners} may start on another node, without the data in {names}.{advice}"
 
 

@@ -46,10 +46,10 @@ class SpecUpdate:
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
         """Whether the updater replaces a task (``IsTaskDirty``); ``None`` where that depends on ports which it had in a
         spec that is no longer stored."""
-        current, wanted = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
+        current, desired = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
-        if template != wanted:
-            return _unplaced(template) != _unplaced(wanted) or not node_matches
+        if template != desired:
+            return _unplaced(template) != _unplaced(desired) or not node_matches
         # The API does not show a task's endpoint spec: it is that of the spec which the task was created from.
         origin = self.before if template == current else self.previous
         if as_object(origin.get("TaskTemplate")) != template:
@@ -215,10 +215,10 @@ def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] =
 
 def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -> bool:
     """Whether a volume is on its node's disk. The mount's settings apply only where no volume is known."""
-    known = {
+    by_node = {
         v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source
     }
-    settings = (known.get(id, (mount.driver, mount.filesystem)) for id in node_ids or known or ("",))
+    settings = (by_node.get(id, (mount.driver, mount.filesystem)) for id in node_ids or by_node or ("",))
     return any(driver in ("", "local") and filesystem not in _SHARES for driver, filesystem in settings)
 
 
@@ -290,34 +290,36 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
     elif old.mode is Mode.GLOBAL:
         yield from _global(slots, holder, rolled, new, snapshot)
     else:
-        held = [(slot, task) for slot in slots if (task := holder(slot)) is not None]
-        wanted = new.replicas or 0
-        ranked = _scale_down_order(held)
-        undecided = len(held) > max(_STABLE_SORT, wanted) and wanted and ranked[wanted - 1][0] == ranked[wanted][0]
+        occupied = [(slot, task) for slot in slots if (task := holder(slot)) is not None]
+        replicas = new.replicas or 0
+        ranked = _scale_down_order(occupied)
+        undecided = (
+            len(occupied) > max(_STABLE_SORT, replicas) and replicas and ranked[replicas - 1][0] == ranked[replicas][0]
+        )
         for position, (rank, slot, task) in enumerate(ranked):
-            if undecided and rank == ranked[wanted][0]:
+            if undecided and rank == ranked[replicas][0]:
                 yield from _maybe(_deleted(slot.tasks, old, snapshot))
                 yield from _maybe(rolled(slot, task))
-            elif position < wanted:
+            elif position < replicas:
                 yield from rolled(slot, task)
             else:
                 yield from _deleted((task,), old, snapshot)
                 yield from _maybe(_deleted([past for past in slot.tasks if past is not task], old, snapshot))
-        yield from _started(new, wanted - len(held))
-        if wanted and not held and len(placement(new, snapshot).fitting) > 1:  # its data may be on any node
+        yield from _started(new, replicas - len(occupied))
+        if replicas and not occupied and len(placement(new, snapshot).fitting) > 1:  # its data may be on any node
             yield from _abandoned(local_data(new, snapshot), new.name, "", certain=False)
         for slot in slots:
             if holder(slot) is None:
                 yield from _maybe(_deleted(slot.tasks, old, snapshot))
-        if old.replicas and not wanted:
+        if old.replicas and not replicas:
             yield PredictedEffect(Action.STOP, "service", old.name, old.id)
 
 
-def _scale_down_order(held: Sequence[tuple[_Slot, Task]]) -> list[tuple[float, _Slot, Task]]:
+def _scale_down_order(occupied: Sequence[tuple[_Slot, Task]]) -> list[tuple[float, _Slot, Task]]:
     """Ranks slots as a scale-down keeps them: one per node in turn, running ones first, unassigned ones last."""
     per_node = Counter[str]()
     ranked: list[tuple[float, _Slot, Task]] = []
-    for slot, task in sorted(held, key=lambda pair: (pair[1].state != "running", pair[1].slot)):
+    for slot, task in sorted(occupied, key=lambda pair: (pair[1].state != "running", pair[1].slot)):
         per_node[task.node_id] += 1
         ranked.append((per_node[task.node_id] if task.node_id else float("inf"), slot, task))
     return sorted(ranked, key=lambda entry: entry[0])
@@ -376,7 +378,7 @@ def node_changed(
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
         fits, slots = matches(service, node), _slots(service, snapshot)
-        here = [slot for slot in slots if (task := slot.holder) is not None and task.node_id == node.id]
+        node_slots = [slot for slot in slots if (task := slot.holder) is not None and task.node_id == node.id]
         if node.availability == "drain" or (node.availability == "active" and not fits):
             effects: list[PredictedEffect] = []
             for task in displaced(service, node.id, snapshot):
@@ -387,7 +389,7 @@ def node_changed(
                     effect = _effect(Action.STOP, task, service, snapshot, delayed=True)
                     effects.append(replace(effect, certain=not (service.is_job and task.state == "pending")))
             yield from with_capacity(effects, service, after)
-        elif node.takes_tasks and fits and service.mode is Mode.GLOBAL and not here:
+        elif node.takes_tasks and fits and service.mode is Mode.GLOBAL and not node_slots:
             yield from _started(service, node=node.name)
             for slot in slots:
                 yield from _reaped(slot, snapshot) if slot.tasks[0].node_id == node.id else ()
@@ -395,7 +397,7 @@ def node_changed(
             pending = sum(task is not None and task.state == "pending" for task in (slot.active for slot in slots))
             yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
         if node.takes_tasks and fits and service.mode.is_global:
-            for slot in here:
+            for slot in node_slots:
                 effects = list(_reconciled(slot, current.get(service.id), after, resumed=not before.takes_tasks))
                 effects = with_capacity(effects, service, after)
                 yield from _maybe(iter(effects)) if node == before else effects
@@ -418,11 +420,11 @@ def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
     """What follows if a pending task starts for which an update has been waiting."""
     if service.update is None or service.update.state not in ("updating", "rollback_started") or service.is_job:
         return
-    began = service.update.started or float("inf")
+    started = service.update.started or float("inf")
     for slot in _slots(service, snapshot):
         *older, newest = [task for task in slot.tasks if _is_active(task)] or [slot.tasks[-1]]
         effects = [_effect(Action.STOP, task, service, snapshot, delayed=True) for task in older]
-        if newest is slot.holder and (newest.created or 0.0) < began:
+        if newest is slot.holder and (newest.created or 0.0) < started:
             effects += _replaced(slot, newest, service, snapshot, moves=False)
         elif older:
             effects += _reaped(slot, snapshot)
@@ -455,7 +457,7 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
             yield replace(_effect(Action.START, task, service, snapshot, delayed=False), container="", certain=False)
     elif not will_restart(service):
         yield replace(_effect(Action.STOP, task, service, snapshot, delayed=True), certain=False)
-    elif task.holds_room:
+    elif task.holds_resources:
         yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
     else:
         yield replace(_effect(Action.RENEW, task, service, snapshot, delayed=True), certain=False)

@@ -20,7 +20,7 @@ _REMEDY = "To apply the settings, use a new volume name, or remove the volume wi
 
 
 @dataclass(frozen=True, slots=True)
-class _Mount:
+class _VolumeMount:
     """A named volume as a container or service asks for it."""
 
     name: str
@@ -55,14 +55,16 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
     return replace(compiled, warnings=(*compiled.warnings, *warnings), ignored=(*compiled.ignored, *names))
 
 
-async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_Mount]:
+async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_VolumeMount]:
     """The mounts that a command sets. A deploy sets all of its file, also those of services that it does not write."""
-    mounts: list[_Mount] = []
+    mounts: list[_VolumeMount] = []
     services: list[tuple[Spec, Sequence[Spec]]] = []
     for step in compiled.writes:
         if (step.parsed.collection, step.parsed.action) == ("containers", "create"):
             named = _named(nested(step.body, "HostConfig", "Mounts")).items()
-            mounts += [_Mount(name, wanted, [inspector.snapshot.node_id]) for name, wanted in named if _is_set(wanted)]
+            mounts += [
+                _VolumeMount(name, wanted, [inspector.snapshot.node_id]) for name, wanted in named if _is_set(wanted)
+            ]
         elif step.path == "/services/create":
             services.append((as_object(step.body), ()))
     is_deploy = isinstance(compiled.request, StackDeploy)
@@ -79,17 +81,17 @@ async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_Mount]:
     return [*mounts, *(mount for spec, earlier in services for mount in _service_mounts(spec, earlier, inspector))]
 
 
-def _service_mounts(spec: Spec, earlier: Sequence[Spec], inspector: Inspector) -> Iterator[_Mount]:
+def _service_mounts(spec: Spec, earlier: Sequence[Spec], inspector: Inspector) -> Iterator[_VolumeMount]:
     snapshot = inspector.snapshot
-    for name, wanted in _of_service(spec).items():
+    for name, requested in _of_service(spec).items():
         past = [named[name] for named in map(_of_service, earlier) if name in named]
-        changed = any(options.get("DriverConfig") != wanted.get("DriverConfig") for options in past)
-        if not _is_set(wanted) and STACK_LABEL not in as_object(wanted.get("Labels")):
+        changed = any(options.get("DriverConfig") != requested.get("DriverConfig") for options in past)
+        if not _is_set(requested) and STACK_LABEL not in as_object(requested.get("Labels")):
             continue
         node_ids = [node.id for node in eligible_nodes(subject(spec, "").service, snapshot)]
         # A volume that never had settings is not worth a connection to every node.
-        asked = [id for id in node_ids if changed or _is_set(wanted) or id == snapshot.node_id]
-        yield _Mount(name, wanted, asked, changed)
+        nodes_to_query = [id for id in node_ids if changed or _is_set(requested) or id == snapshot.node_id]
+        yield _VolumeMount(name, requested, nodes_to_query, changed)
 
 
 def _is_set(options: Spec) -> bool:

@@ -137,7 +137,7 @@ async def _containers(inspector: Inspector, node_id: str, values: Sequence[str],
         path = f"/containers/json{query(all='1', filters=filters(**{by: list(values[start : start + 50])}))}"
         if node_id == inspector.snapshot.node_id:
             containers += await inspector.objects(path)
-        elif (listed := await inspector.reachable(path, node_id)) is None:
+        elif (listed := await inspector.try_objects(path, node_id)) is None:
             return None
         else:
             containers += listed

@@ -40,12 +40,12 @@ _ACTS = {
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Returns the same steps, each write with its effects. Only reads. Raises ``BackendError``."""
-    predictor, known = _Predictor(compiled, inspector), inspector.snapshot
+    predictor, initial = _Predictor(compiled, inspector), inspector.snapshot
     direct = await predictor.of_steps()
     if predictor.reaches_tasks(direct):
         await inspector.read_other_tasks()
         await inspector.read_volumes(predictor.nodes_with_volumes(direct))
-        if inspector.snapshot is not known:
+        if inspector.snapshot is not initial:
             predictor = _Predictor(compiled, inspector)
             direct = await predictor.of_steps()
         direct = await predictor.with_other_tasks(direct)
@@ -133,8 +133,10 @@ class _Predictor:
         direct = [effect for effects in steps for effect in effects]
         further = other_tasks.affected(direct, self._written_nodes, services, snapshot, several_writes=len(writes) > 1)
         further += contended(direct, services, snapshot)
-        known = self._starting(direct)
-        further = await self._with_volumes(further, [each for each in self._starting(further) if each not in known])
+        already_starting = self._starting(direct)
+        further = await self._with_volumes(
+            further, [each for each in self._starting(further) if each not in already_starting]
+        )
         further += tasks.stopped_services(direct, snapshot)
         crowded = [snapshot.nodes[id] for id in sorted({e.id for e in further if e.action is Action.OVERCOMMIT})]
         steps = [[each for e in effects for each in other_tasks.unsettled(e, crowded, services)] for effects in steps]
@@ -200,27 +202,29 @@ class _Predictor:
 
     async def _container(self, act: str, name: str, params: Mapping[str, str], step: ApiCall) -> list[PredictedEffect]:
         if act == "create":
-            self._new_containers[step.makes] = params.get("name", "")
+            self._new_containers[step.id_placeholder] = params.get("name", "")
             self._attach(nested(step.body, "NetworkingConfig", "EndpointsConfig") or ())
             self._attach([str(nested(step.body, "HostConfig", "NetworkMode"))])
             return await containers.created(params.get("name", ""), as_object(step.body), self._inspector)
         if name in self._new_containers:
             return [PredictedEffect(Action.START, "container", self._new_containers[name], node=self._node)]
-        known = find(self._snapshot, Kind.CONTAINER, name)
-        details = await self._inspector.read(f"/containers/{segment(known.id if known is not None else name)}/json")
-        if known is None and details is None and act == "remove" and params.get("force"):
+        container = find(self._snapshot, Kind.CONTAINER, name)
+        details = await self._inspector.read(
+            f"/containers/{segment(container.id if container is not None else name)}/json"
+        )
+        if container is None and details is None and act == "remove" and params.get("force"):
             return [PredictedEffect(Action.REMOVE, "container", name, node=self._node).as_missing()]
         # What the engine does not show is taken to be running: that is the case with the most effects.
         details = as_object(details) or {"Name": name, "State": {"Running": True}}
-        effects = list(containers.acted(act, params, as_object(step.body), details, self._snapshot))
+        effects = list(containers.action_effects(act, params, as_object(step.body), details, self._snapshot))
         if any(effect.action in (Action.START, Action.STOP, Action.RESTART) for effect in effects):
             self._attach(nested(details, "NetworkSettings", "Networks") or ())
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
         """A container joins or leaves networks: for an overlay, the swarm writes its node."""
-        found = (find_network(self._snapshot, name) for name in networks)
-        if any(network is not None and network.is_swarm for network in found):
+        resolved = (find_network(self._snapshot, name) for name in networks)
+        if any(network is not None and network.is_swarm for network in resolved):
             self._written_nodes.add(self._snapshot.node_id)
 
     async def _node_write(self, act: str, name: str, body: Spec) -> list[PredictedEffect]:
@@ -292,9 +296,9 @@ class _Predictor:
             store.remove(name)
             yield from (PredictedEffect(Action.UNTAG, "image", tag, node=node) for tag in store.untagged[untagged:])
             # Parents come back with the image that had them.
-            again = any(can_be_pulled(image, snapshot) for image in store.deleted[deleted:])
+            pullable = any(can_be_pulled(image, snapshot) for image in store.deleted[deleted:])
             for image in store.deleted[deleted:]:
-                yield PredictedEffect(Action.REMOVE, "image", image.name, image.image_id, node, recoverable=again)
+                yield PredictedEffect(Action.REMOVE, "image", image.name, image.image_id, node, recoverable=pullable)
 
     def _object(self, kind: Kind, act: str, name: str, body: Spec) -> Iterator[PredictedEffect]:
         """Networks, volumes, secrets and configs."""
@@ -317,14 +321,16 @@ class _Predictor:
                 fields=(f"NetworkSettings.Networks.{network.name if network is not None else name}",),
             )
         else:
-            known = find(self._snapshot, kind, name)
-            self._written_nodes.update(self._snapshot.nodes if isinstance(known, Network) and known.ingress else ())
-            local = local or (isinstance(known, Network) and not known.is_swarm)
+            existing = find(self._snapshot, kind, name)
+            self._written_nodes.update(
+                self._snapshot.nodes if isinstance(existing, Network) and existing.ingress else ()
+            )
+            local = local or (isinstance(existing, Network) and not existing.is_swarm)
             node = self._node if local else ""
-            id = known.id if known is not None and kind is not Kind.VOLUME else ""
-            effect = PredictedEffect(Action.REMOVE, kind, known.name if known is not None else name, id, node)
+            id = existing.id if existing is not None and kind is not Kind.VOLUME else ""
+            effect = PredictedEffect(Action.REMOVE, kind, existing.name if existing is not None else name, id, node)
             listed = kind in self._snapshot.listed or (kind, self._snapshot.node_id) in self._snapshot.listed_on
-            if act == "remove" and known is None and listed and name in self._request.subjects:  # with --force
+            if act == "remove" and existing is None and listed and name in self._request.subjects:  # with --force
                 effect = effect.as_missing()
             if act == "update":
                 labels = [{"Labels": spec.get("Labels")} for spec in (self._before.get(name, {}), body)]

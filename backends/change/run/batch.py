@@ -14,7 +14,7 @@ from backends.change.predict.summary import warnings
 from backends.change.predict.writes import predicted
 from backends.change.request import Request, Several
 from backends.change.run.bound import Bound
-from backends.change.run.changer import Changer, Prepared, Taken, Tell
+from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
 from backends.change.run.journal import Ending
 from backends.change.run.report import ChangeResult
 from backends.change.run.unfinished import Operation
@@ -36,13 +36,15 @@ class Batch:
     whole: Prepared
     """The plan that is shown and confirmed; only its parts are sent."""
 
-    async def apply(self, tell: Tell, *, taken: Taken | None = None) -> tuple[ChangeResult, ...]:
+    async def apply(
+        self, on_progress: ProgressCallback, *, on_accepted: AcceptedCallback | None = None
+    ) -> tuple[ChangeResult, ...]:
         """Does them until one fails; what came of each that was begun. One whose answer was lost is looked for when
         the engine is back. Raises as ``Changer.apply`` does."""
         first = self.parts[0][0]
-        first.refuse()
+        first.require_writable()
         with first.operation(self.whole.plan.title, [prepared for _, prepared in self.parts]) as operation:
-            return await self._apply(self.tracked(operation), tell, taken)
+            return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
         """The parts with changers that keep the record of ``operation``."""
@@ -50,53 +52,60 @@ class Batch:
 
     @staticmethod
     async def _apply(
-        parts: Sequence[tuple[Changer, Prepared]], tell: Tell, taken: Taken | None
+        parts: Sequence[tuple[Changer, Prepared]], on_progress: ProgressCallback, on_accepted: AcceptedCallback | None
     ) -> tuple[ChangeResult, ...]:
-        ends: list[ChangeResult] = []
-        made: dict[str, str] = {}
+        results: list[ChangeResult] = []
+        created_ids: dict[str, str] = {}
         for number, (changer, planned) in enumerate(parts, 1):
-            prepared = replace(planned, plan=replace(planned.plan, compiled=planned.compiled.with_ids(made)))
-            end = await sent(changer, prepared, counted(tell, number, len(parts)), taken)
-            ends.append(end)
-            if not end.good:
+            prepared = replace(planned, plan=replace(planned.plan, compiled=planned.compiled.with_ids(created_ids)))
+            result = await apply_part(changer, prepared, with_step_prefix(on_progress, number, len(parts)), on_accepted)
+            results.append(result)
+            if not result.ok:
                 break
             request = prepared.plan.request
             if isinstance(request, DataCreate):
-                made.update(zip((awaited_id(request.noun, request.name),), end.outcome.ids, strict=False))
-        return tuple(ends)
+                created_ids.update(zip((awaited_id(request.noun, request.name),), result.outcome.ids, strict=False))
+        return tuple(results)
 
-    def note(self, ending: Ending) -> None:
+    def record_unsent(self, ending: Ending) -> None:
         """Writes down what was not sent. Raises ``OSError``."""
         for changer, prepared in self.parts:
-            changer.note(prepared, ending)
+            changer.record_unsent(prepared, ending)
 
-    def told(self, ends: Sequence[ChangeResult]) -> str:
+    def summarize(self, results: Sequence[ChangeResult]) -> str:
         """Reports the results, and what was not begun."""
-        left = [name for _, one in self.parts[len(ends) :] for name in one.plan.request.subjects]
-        texts = [end.text if not end.good else end.sentence for end in ends]
-        if left:
-            texts.append(f"{listing(left)} {'was' if len(left) == 1 else 'were'} not changed")
+        skipped = [name for _, prepared in self.parts[len(results) :] for name in prepared.plan.request.subjects]
+        texts = [end.text if not end.ok else end.message for end in results]
+        if skipped:
+            texts.append(f"{listing(skipped)} {'was' if len(skipped) == 1 else 'were'} not changed")
         return " ".join(f"{text.rstrip('.')}." for text in texts)
 
 
-async def sent(
-    changer: Changer, prepared: Prepared, tell: Tell, taken: Taken | None, *, waits: bool = True
+async def apply_part(
+    changer: Changer,
+    prepared: Prepared,
+    on_progress: ProgressCallback,
+    on_accepted: AcceptedCallback | None,
+    *,
+    waits: bool = True,
 ) -> ChangeResult:
     """Does one of several. One whose answer was lost is looked for when the engine is back, if it ``waits``."""
-    end = await changer.apply(prepared, tell, override=prepared.plan.fatal, patient=True, taken=taken)
-    if end.outcome.lost is not None and waits:
-        tell(end.sentence)
-        end = await changer.look_again(prepared, end.outcome, tell, taken=taken) or end
-    return end
+    result = await changer.apply(
+        prepared, on_progress, override=prepared.plan.fatal, wait_forever=True, on_accepted=on_accepted
+    )
+    if result.outcome.lost is not None and waits:
+        on_progress(result.message)
+        result = await changer.recheck(prepared, result.outcome, on_progress, on_accepted=on_accepted) or result
+    return result
 
 
-def counted(tell: Tell, number: int, count: int) -> Tell:
+def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> ProgressCallback:
     """Says how many are done before how this one stands."""
-    return lambda text: tell(f"{number} of {count}: {text}")
+    return lambda text: on_progress(f"{number} of {count}: {text}")
 
 
 async def prepare_all(
-    changer: Changer, requests: Sequence[Request], *, meant: Collection[Key], in_order: bool = False
+    changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
     """Plans them all, or says what is wrong with the first that cannot be. Only looks. ``meant`` as in
     ``Changer.prepare``. ``in_order``: each is planned as if those before it were made, and no other. Raises
@@ -107,19 +116,21 @@ async def prepare_all(
         try:
             if request.node and seen is None:  # once for all of them
                 seen = (await survey(changer.cluster)).snapshot
-            at = await changer.at(request, seen if request.node else None)
+            node_changer = await changer.for_request(request, seen if request.node else None)
         except BadCommand as refused:
             return refused.errors
         coming = frozenset((one.noun, one.name) for one in requests[:number] if isinstance(one, DataCreate))
         beside = (*requests[:number], *(() if in_order else requests[number + 1 :]))
-        found = await at.prepare(request, replace(at.surroundings, coming=coming), meant=meant, beside=beside)
-        if not isinstance(found, Prepared):
+        result = await node_changer.prepare(
+            request, replace(node_changer.environment, pending=coming), expected=expected, alongside=beside
+        )
+        if not isinstance(result, Prepared):
             names = listing(request.subjects)
-            about = "" if names in found[0].sentence else f"{names}: "
-            return (replace(found[0], sentence=f"{about}{found[0].sentence}"), *found[1:])
-        parts.append((at, found))
+            about = "" if names in result[0].message else f"{names}: "
+            return (replace(result[0], message=f"{about}{result[0].message}"), *result[1:])
+        parts.append((node_changer, result))
     planned = [prepared for _, prepared in parts]
-    whole = whole_of(planned)
+    whole = merge_plans(planned)
     return Batch(tuple(parts), whole if in_order else await _with_joint_effects(whole, planned, changer))
 
 
@@ -129,12 +140,12 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
     if sum(any(effect.kind == "task" for effect in step.effects) for step in writes) < 2:
         return whole
-    tasks = dict(whole.known.tasks)
+    tasks = dict(whole.snapshot.tasks)
     for part in parts:  # each has listed the tasks of its own services
         ids = {target.id for target in part.compiled.targets} | {effect.id for effect in part.plan.effects}
-        tasks |= {id: task for id, task in part.known.tasks.items() if task.service_id in ids}
-    known = replace(whole.known, tasks=tasks)
-    joint = await predicted(replace(compiled, steps=writes), changer.inspector(known))
+        tasks |= {id: task for id, task in part.snapshot.tasks.items() if task.service_id in ids}
+    snapshot = replace(whole.snapshot, tasks=tasks)
+    joint = await predicted(replace(compiled, steps=writes), changer.inspector(snapshot))
     shown = {(effect.action, effect.kind, effect.owner or effect.name) for effect in compiled.effects}
     added = [
         effect
@@ -144,11 +155,11 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
         if (effect.action, effect.kind, effect.owner or effect.name) not in shown
     ]
     steps = (replace(step, effects=(*step.effects, *added)) if step is writes[-1] else step for step in compiled.steps)
-    know = (*warnings(added), *whole.plan.know)
-    return replace(whole, plan=replace(whole.plan, compiled=replace(compiled, steps=tuple(steps)), know=know))
+    cautions = (*warnings(added), *whole.plan.cautions)
+    return replace(whole, plan=replace(whole.plan, compiled=replace(compiled, steps=tuple(steps)), cautions=cautions))
 
 
-def whole_of(parts: Sequence[Prepared]) -> Prepared:
+def merge_plans(parts: Sequence[Prepared]) -> Prepared:
     """Joins several plans into one."""
     first, plans = parts[0], [part.plan for part in parts]
     request = Several(parts=tuple(plan.request for plan in plans))
@@ -165,12 +176,12 @@ def whole_of(parts: Sequence[Prepared]) -> Prepared:
         (word, f"{_name(plan)}: {text}") for plan in plans for word, text in plan.facts if (word, text) not in shared
     ]
     whole = Plan(
-        _title(plans, _places(parts)),
+        _title(plans, _node_names(parts)),
         (*(text for plan in plans for text in plan.main), ORDER),
         next((plan.refusal for plan in plans if plan.refusal is not None), None),
         next((plan.quorum for plan in plans if plan.quorum is not None), None),
         _drains(drains) if drains else None,
-        tuple(dict.fromkeys(text for plan in plans for text in plan.know)),
+        tuple(dict.fromkeys(text for plan in plans for text in plan.cautions)),
         tuple(facts),
         tuple(replace(value, what=f"{_name(plan)}: {value.what}") for plan in plans for value in plan.values),
         request=request,
@@ -180,7 +191,7 @@ def whole_of(parts: Sequence[Prepared]) -> Prepared:
         compiled=compiled,
     )
     bound: Bound = {one: id for part in parts for one, id in part.bound.items()}
-    return Prepared(whole, first.known, first.entry, bound)
+    return Prepared(whole, first.snapshot, first.entry, bound)
 
 
 def _name(plan: Plan) -> str:
@@ -191,28 +202,28 @@ def _drains(drains: Sequence[Drain]) -> Drain:
     return Drain(
         tuple(node for one in drains for node in one.nodes),
         tuple(moved for one in drains for moved in one.moved),
-        tuple(text for one in drains for text in one.standing),
-        all(one.known for one in drains),
+        tuple(text for one in drains for text in one.standalone),
+        all(one.tasks_listed for one in drains),
         sum(one.memory for one in drains),
         min(one.free for one in drains),
-        tuple(dict.fromkeys(name for one in drains for name in one.short)),
+        tuple(dict.fromkeys(name for one in drains for name in one.full_networks)),
     )
 
 
-def _places(parts: Sequence[Prepared]) -> str:
+def _node_names(parts: Sequence[Prepared]) -> str:
     """The nodes that changes of single engines are for."""
-    local = [one for one in parts if verb_of(one.plan.request).of_one_node(one.plan.request, one.known)]
-    return listing([*dict.fromkeys(one.known.node_name(one.known.node_id) for one in local)])
+    local = [one for one in parts if verb_of(one.plan.request).is_node_local(one.plan.request, one.snapshot)]
+    return listing([*dict.fromkeys(one.snapshot.node_name(one.snapshot.node_id) for one in local)])
 
 
-def _title(plans: Sequence[Plan], places: str = "") -> str:
+def _title(plans: Sequence[Plan], nodes: str = "") -> str:
     """``Restart 3 services`` where the same is done to each, ``Create config web_v2 and update 3 services`` where that
     follows from the first, ``Clean up worker-1``, else how many changes there are."""
     if len(plans) > 1 and [isinstance(plan.request, DataCreate) for plan in plans[:2]] == [True, False]:
-        then = plans[1].title if len(plans) == 2 else _title(plans[1:], places)
+        then = plans[1].title if len(plans) == 2 else _title(plans[1:], nodes)
         return f"{plans[0].title} and {then[0].lower()}{then[1:]}"
     if all(verb_of(plan.request).words[-1] == "prune" for plan in plans):
-        return f"Clean up {places}"
+        return f"Clean up {nodes}"
     verbs, noun = set(), verb_of(plans[0].request).words[0]
     for plan in plans:
         names = plan.request.subjects
@@ -220,4 +231,4 @@ def _title(plans: Sequence[Plan], places: str = "") -> str:
         verbs.add(plan.title.partition(f" {names[0]}")[0].removesuffix(f" {noun}") if names else plan.title)
     count = sum(len(plan.request.subjects) or 1 for plan in plans)
     what = f"{verbs.pop()} {count} {noun}s" if len(verbs) == 1 else f"{len(plans)} changes"
-    return f"{what} on {places}" if places else what
+    return f"{what} on {nodes}" if nodes else what

@@ -21,36 +21,36 @@ from backends.change.verbs import verb_of
 from backends.errors import NotFound
 from backends.model import Key, Kind, Snapshot
 
-Named = tuple[Kind, str]
+NamedObject = tuple[Kind, str]
 """An object as a request names it."""
-Bound = Mapping[Named, str]
+Bound = Mapping[NamedObject, str]
 """The ID of each object that a request names, as far as it is known."""
 
 _KINDS = {Source(kind): Kind(kind) for kind in ("service", "node", "network", "container", "secret", "config")}
 
 
-def named(request: Request) -> tuple[Named, ...]:
+def named_objects(request: Request) -> tuple[NamedObject, ...]:
     """The objects that a request names in its arguments."""
     sources = verb_of(request).sources
-    found = []
+    objects = []
     for number, word in enumerate(request.arguments if sources else ()):
         kind = _KINDS.get(sources[min(number, len(sources) - 1)])
         if kind is not None:
             # ``service scale`` writes the number behind the name.
-            found.append((kind, word.partition("=")[0] if kind is Kind.SERVICE else word))
-    return tuple(found)
+            objects.append((kind, word.partition("=")[0] if kind is Kind.SERVICE else word))
+    return tuple(objects)
 
 
-def bind_one(one: Named, known: Snapshot) -> str:
+def bind_one(target: NamedObject, snapshot: Snapshot) -> str:
     """The ID of what a name means now; empty where it means nothing."""
-    found = find(known, *one)
-    return found.id if found is not None else ""
+    match = find(snapshot, *target)
+    return match.id if match is not None else ""
 
 
-def bind(request: Request, known: Snapshot) -> Bound:
+def bind(request: Request, snapshot: Snapshot) -> Bound:
     """Binds the names of a request to the IDs that they mean now."""
-    found = {one: bind_one(one, known) for one in named(request)}
-    return MappingProxyType({one: id for one, id in found.items() if id})
+    ids = {one: bind_one(one, snapshot) for one in named_objects(request)}
+    return MappingProxyType({one: id for one, id in ids.items() if id})
 
 
 def keys_of(bound: Bound) -> tuple[Key, ...]:
@@ -58,20 +58,20 @@ def keys_of(bound: Bound) -> tuple[Key, ...]:
     return tuple(Key(kind, id) for (kind, _), id in bound.items())
 
 
-def meanwhile(request: Request, known: Snapshot, meant: Collection[Key]) -> str:
+def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
     """Why a request is not about the objects that were meant any more, as a sentence; empty where it is. Kinds of
     which none was meant by ID are not looked at."""
-    bound = bind(request, known)
-    for one in named(request):
-        wanted = {key.id for key in meant if key.kind is one[0]}
-        if wanted and bound.get(one, "") not in wanted:
-            return gone(one[1], anew=one in bound)
+    bound = bind(request, snapshot)
+    for target in named_objects(request):
+        expected_ids = {key.id for key in expected if key.kind is target[0]}
+        if expected_ids and bound.get(target, "") not in expected_ids:
+            return removed_message(target[1], recreated=target in bound)
     return ""
 
 
-def gone(word: str, *, anew: bool = False) -> str:
+def removed_message(name: str, *, recreated: bool = False) -> str:
     """The sentence for an object that is not there any more; ``anew``: another one has its name by now."""
-    return f"{word} was removed{' and created again' if anew else ''} meanwhile; nothing was sent."
+    return f"{name} was removed{' and created again' if recreated else ''} meanwhile; nothing was sent."
 
 
 class BoundEngine:
@@ -99,11 +99,11 @@ class BoundEngine:
                 return await self._identities.delete(path, **more)
             return await self._engine.call(method, path, body=body, **more)
         except NotFound as error:
-            lost = next((one for one, id in self._bound.items() if id in error.original), None)
-            if method == "GET" or lost is None:
+            missing = next((one for one, id in self._bound.items() if id in error.original), None)
+            if method == "GET" or missing is None:
                 raise
-            anew = bind_one(lost, self._now()) not in ("", self._bound[lost])
-            raise NotFound(gone(lost[1], anew=anew), status=error.status) from error
+            recreated = bind_one(missing, self._now()) not in ("", self._bound[missing])
+            raise NotFound(removed_message(missing[1], recreated=recreated), status=error.status) from error
 
     def _with_ids(self, method: str, path: str, body: Json) -> tuple[str, Json]:
         parsed = ApiCall(method, path).parsed
@@ -111,7 +111,7 @@ class BoundEngine:
             if (f"{kind}s", name) == (parsed.collection, parsed.name):
                 path = path.replace(f"/{kind}s/{segment(name)}", f"/{kind}s/{segment(id)}", 1)
         # The container of ``network connect`` and ``disconnect`` is in the body.
-        held = body.get("Container") if isinstance(body, dict) else None
-        if isinstance(body, dict) and isinstance(held, str) and (Kind.CONTAINER, held) in self._bound:
-            body = {**body, "Container": self._bound[Kind.CONTAINER, held]}
+        container = body.get("Container") if isinstance(body, dict) else None
+        if isinstance(body, dict) and isinstance(container, str) and (Kind.CONTAINER, container) in self._bound:
+            body = {**body, "Container": self._bound[Kind.CONTAINER, container]}
         return path, body

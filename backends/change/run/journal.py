@@ -30,14 +30,14 @@ FORMAT = 2
 #: Bytes read from the end to show the last entries.
 _TAIL = 1 << 20
 #: Bytes after which a new file is begun.
-_FULL = 10_000_000
+_MAX_SIZE = 10_000_000
 #: Seconds to wait for another process that writes; one that was suspended in the middle of it may never end.
-_PATIENCE = 2.0
+_LOCK_TIMEOUT = 2.0
 
 
 _KINDS = frozenset(map(str, Kind))
 
-Missing = Callable[[OSError], Awaitable[bool]]
+UnwritableHandler = Callable[[OSError], Awaitable[bool]]
 """Asks whether to send a change that cannot be written to the journal."""
 
 
@@ -46,7 +46,7 @@ class Ending(StrEnum):
 
     SENT = "sent"
     """About to be sent; where this stays, the program ended before there was an answer."""
-    TAKEN = "taken"
+    ACCEPTED = "taken"
     """The engine took it; where this stays, nobody watched it to its end."""
     DONE = "done"
     """Converged, or nothing to wait for."""
@@ -107,10 +107,10 @@ class JournalEntry:
         pairs = (text.partition("/") for text in self.objects)
         return tuple(Key(Kind(kind), id) for kind, _, id in pairs if kind in _KINDS)
 
-    def made_in(self, known: Snapshot) -> bool | None:
+    def belongs_to(self, snapshot: Snapshot) -> bool | None:
         """Tells whether it was made in the swarm, or on the plain engine, of ``known``; ``None`` where the entry does
         not say."""
-        swarm, engine = whereabouts(known)
+        swarm, engine = cluster_ids(snapshot)
         if self.swarm and swarm:
             return self.swarm == swarm
         return self.engine == engine if self.engine else None
@@ -120,34 +120,34 @@ class JournalEntry:
         return replace(self, outcome=str(outcome), detail=redacted_text(detail), seconds=round(seconds, 1))
 
 
-def begun(request: Request, context: str, now: float, known: Snapshot | None = None) -> JournalEntry:
+def new_entry(request: Request, context: str, now: float, snapshot: Snapshot | None = None) -> JournalEntry:
     """The entry of a change that is about to be sent, its secrets left out. ``known`` is of the engine that gets it."""
-    swarm, engine = whereabouts(known) if known is not None else ("", "")
+    swarm, engine = cluster_ids(snapshot) if snapshot is not None else ("", "")
     line = redacted_line(request)
     return JournalEntry(now, context, line, Ending.SENT.value, id=uuid4().hex[:12], swarm=swarm, engine=engine)
 
 
-def whereabouts(known: Snapshot) -> tuple[str, str]:
+def cluster_ids(snapshot: Snapshot) -> tuple[str, str]:
     """IDs of the swarm and of the engine, as far as they are known."""
-    info = known.engine
+    info = snapshot.engine
     swarm = info.swarm.cluster_id if info is not None else ""
-    return swarm or (known.swarm.id if known.swarm is not None else ""), info.id if info is not None else ""
+    return swarm or (snapshot.swarm.id if snapshot.swarm is not None else ""), info.id if info is not None else ""
 
 
-class NotWritten(OSError):
+class JournalWriteError(OSError):
     """A change could not be written down, and was not sent for that. Its text is a sentence."""
 
     def __str__(self) -> str:
-        return folders.unwritable(self.filename, self)
+        return folders.write_error_message(self.filename, self)
 
 
 class Journal:
     """A file of entries, safe to be used by several processes at once; ``None`` keeps them in memory (the demo)."""
 
-    def __init__(self, path: Path | None, missing: Missing | None = None) -> None:
+    def __init__(self, path: Path | None, on_unwritable: UnwritableHandler | None = None) -> None:
         """``missing`` is asked where a change cannot be written down; without it nothing is sent then."""
-        self._path, self._missing = path, missing
-        self._kept: list[JournalEntry] = []
+        self._path, self._on_unwritable = path, on_unwritable
+        self._entries: list[JournalEntry] = []
 
     @property
     def path(self) -> Path | None:
@@ -158,66 +158,66 @@ class Journal:
         """Adds one entry, on the disk when this returns. Raises ``NotWritten`` where that fails; nothing of it is in
         the file then."""
         if self._path is None:
-            self._kept.append(entry)
+            self._entries.append(entry)
             return
         data = json.dumps({"format": FORMAT, **asdict(entry)}, ensure_ascii=True, separators=(",", ":")).encode()
         try:
             self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            with _turn(self._path.with_suffix(".lock")) as ours:
-                if ours:
-                    self._begin_anew()
+            with _write_lock(self._path.with_suffix(".lock")) as locked:
+                if locked:
+                    self._rotate()
                 _add(self._path, data + b"\n")
         except OSError as error:
-            raise NotWritten(error.errno, error.strerror, str(self._path)) from error
+            raise JournalWriteError(error.errno, error.strerror, str(self._path)) from error
 
-    async def begin(self, entry: JournalEntry) -> None:
+    async def record_start(self, entry: JournalEntry) -> None:
         """Writes down what is about to be sent. Raises ``OSError`` where that cannot be done, and nobody wants it to be
         sent all the same."""
         try:
             self.append(entry)
         except OSError as error:
-            if self._missing is None or not await self._missing(error):
+            if self._on_unwritable is None or not await self._on_unwritable(error):
                 raise
 
-    def _begin_anew(self) -> None:
+    def _rotate(self) -> None:
         """Puts a full file aside."""
         assert self._path is not None
         with contextlib.suppress(FileNotFoundError):
-            if self._path.stat().st_size >= _FULL:
-                youngest = max((number for number, _ in self._old()), default=0)
-                self._path.rename(self._path.with_name(f"{self._path.stem}-{youngest + 1}{self._path.suffix}"))
+            if self._path.stat().st_size >= _MAX_SIZE:
+                newest = max((number for number, _ in self._rotated_files()), default=0)
+                self._path.rename(self._path.with_name(f"{self._path.stem}-{newest + 1}{self._path.suffix}"))
 
-    def _old(self) -> list[tuple[int, Path]]:
+    def _rotated_files(self) -> list[tuple[int, Path]]:
         """Full files with their numbers, the youngest first."""
         assert self._path is not None
-        found = self._path.parent.glob(f"{self._path.stem}-*{self._path.suffix}")
-        numbers = ((path.stem.removeprefix(f"{self._path.stem}-"), path) for path in found)
+        paths = self._path.parent.glob(f"{self._path.stem}-*{self._path.suffix}")
+        numbers = ((path.stem.removeprefix(f"{self._path.stem}-"), path) for path in paths)
         return sorted(((int(text), path) for text, path in numbers if text.isdecimal()), reverse=True)
 
     def tail(self, count: int = 500) -> tuple[JournalEntry, ...]:
         """The last changes with their last outcome, oldest first; lines that cannot be read are left out. Empty where
         there is no file."""
-        found: dict[str | int, JournalEntry] = {}
+        entries: dict[str | int, JournalEntry] = {}
         for number, entry in enumerate(self._read()):
             if entry is not None:
-                found[entry.id or number] = entry
-        return tuple(found.values())[-count:]
+                entries[entry.id or number] = entry
+        return tuple(entries.values())[-count:]
 
     def _read(self) -> list[JournalEntry | None]:
         if self._path is None:
-            return list(self._kept)
-        room, lines = _TAIL, list[bytes]()
-        for path in (self._path, *(path for _, path in self._old())):
-            found = _last_lines(path, room)
-            lines = found + lines
-            room -= sum(map(len, found))
-            if room <= 0:
+            return list(self._entries)
+        remaining, lines = _TAIL, list[bytes]()
+        for path in (self._path, *(path for _, path in self._rotated_files())):
+            file_lines = _last_lines(path, remaining)
+            lines = file_lines + lines
+            remaining -= sum(map(len, file_lines))
+            if remaining <= 0:
                 break
         return [_entry(line) for line in lines]
 
 
 @contextlib.contextmanager
-def _turn(lock: Path) -> Iterator[bool]:
+def _write_lock(lock: Path) -> Iterator[bool]:
     """Waits until no other process writes; ``False`` where that cannot be known, or takes too long. Each line is whole
     all the same then, since it is one write to the end."""
     try:
@@ -226,20 +226,20 @@ def _turn(lock: Path) -> Iterator[bool]:
         yield False
         return
     try:
-        end = time.monotonic() + _PATIENCE
-        ours = None
-        while ours is None:
+        end = time.monotonic() + _LOCK_TIMEOUT
+        locked = None
+        while locked is None:
             try:
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                ours = True
+                locked = True
             except BlockingIOError:
                 if time.monotonic() > end:
-                    ours = False
+                    locked = False
                 else:
                     time.sleep(0.01)
             except OSError:  # a network file system without locks
-                ours = False
-        yield ours
+                locked = False
+        yield locked
     finally:
         os.close(descriptor)
 
@@ -266,16 +266,16 @@ def _add(path: Path, data: bytes) -> None:
         os.close(descriptor)
 
 
-def _last_lines(path: Path, room: int) -> list[bytes]:
+def _last_lines(path: Path, limit: int) -> list[bytes]:
     """The whole lines in the last ``room`` bytes of a file; none where it cannot be read."""
     try:
         with path.open("rb") as file:
             size = file.seek(0, os.SEEK_END)
-            file.seek(max(0, size - room))
+            file.seek(max(0, size - limit))
             lines = file.read().split(b"\n")
     except OSError:
         return []
-    return lines[1:] if size > room else lines
+    return lines[1:] if size > limit else lines
 
 
 def _entry(line: bytes) -> JournalEntry | None:

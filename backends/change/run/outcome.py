@@ -33,10 +33,10 @@ class Outcome:
 
     request: Request
     state: OutcomeState
-    sentence: str
+    message: str
     done: tuple[ApiCall, ...] = ()
     """Writes that were made."""
-    answers: tuple[Json, ...] = ()
+    responses: tuple[Json, ...] = ()
     """The engine's answer to each of them."""
     error: BackendError | None = None
     """The engine's refusal, its own words in ``original``."""
@@ -47,7 +47,7 @@ class Outcome:
     warnings: tuple[str, ...] = ()
     hint: str = ""
     """A remedy."""
-    shown: Mapping[str, str] = field(default_factory=dict, repr=False)
+    output: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Output of the command: join token, unlock key, certificate. Never written down."""
     lost: tuple[ApiCall, SpecChange | None] | None = None
     """The write whose answer was lost, and what it replaces, of one that is not known."""
@@ -57,10 +57,10 @@ class Outcome:
     @property
     def ids(self) -> tuple[str, ...]:
         """IDs of new objects; the names of volumes, which have none."""
-        return tuple(filter(None, map(id_of, self.answers)))
+        return tuple(filter(None, map(id_of, self.responses)))
 
 
-def id_of(answer: Json) -> str:
+def id_of(response: Json) -> str:
     """The ID of a new object in the engine's answer, the name of a volume; empty where there is none."""
-    told = answer if isinstance(answer, dict) else {}
-    return str(told.get("ID") or told.get("Id") or told.get("Name") or "")
+    body = response if isinstance(response, dict) else {}
+    return str(body.get("ID") or body.get("Id") or body.get("Name") or "")

@@ -20,7 +20,7 @@ class OverwriteCheck:
     def __init__(self, compiled: Compiled, outcome: Outcome, engine: Lookup, snapshot: Callable[[], Snapshot]) -> None:
         created = [
             SpecChange("service", str(as_object(response).get("ID")), as_object(step.body).get("Name", ""), 0, {}, body)
-            for step, response in zip(outcome.done, outcome.answers, strict=False)
+            for step, response in zip(outcome.done, outcome.responses, strict=False)
             if step.path == "/services/create" and (body := step.body)
         ]
         written = [
@@ -56,7 +56,7 @@ def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
         return []  # ours was the last write, or Swarm itself rolled it back
     current = fields(as_object(inspected.get("Spec")))
     written = changes(as_object(target.before), as_object(target.after))
-    return list(dict.fromkeys(change.what() for change in written if _is_lost(change, current.get(change.path))))
+    return list(dict.fromkeys(change.label() for change in written if _is_lost(change, current.get(change.path))))
 
 
 def _is_lost(change: FieldChange, current: object) -> bool:

@@ -13,7 +13,7 @@ from backends.errors import BackendError
 from backends.state.wording import size
 
 #: Words of the engine behind which a layer is there.
-_THERE = frozenset({"Pull complete", "Already exists"})
+_COMPLETE = frozenset({"Pull complete", "Already exists"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,44 +22,44 @@ class Layers:
 
     loaded: Mapping[str, tuple[int, int]] = field(default_factory=dict)
     """(bytes so far, all bytes) of each that is transferred."""
-    there: Mapping[str, bool] = field(default_factory=dict)
+    complete: Mapping[str, bool] = field(default_factory=dict)
     """Whether each is complete."""
 
-    def heard(self, told: Json) -> Layers:
+    def updated(self, event: Json) -> Layers:
         """The layers after one more line of the engine."""
-        layer, status = str(nested(told, "id") or ""), str(nested(told, "status") or "")
+        layer, status = str(nested(event, "id") or ""), str(nested(event, "status") or "")
         if not layer or status.startswith("Pulling from"):
             return self
-        loaded, total = dict(self.loaded), nested(told, "progressDetail", "total")
+        loaded, total = dict(self.loaded), nested(event, "progressDetail", "total")
         if status == "Downloading" and isinstance(total, int) and total > 0:
-            loaded[layer] = int(nested(told, "progressDetail", "current") or 0), total
+            loaded[layer] = int(nested(event, "progressDetail", "current") or 0), total
         elif layer in loaded and status != "Downloading":
             loaded[layer] = loaded[layer][1], loaded[layer][1]
-        return replace(self, loaded=loaded, there={**self.there, layer: status in _THERE})
+        return replace(self, loaded=loaded, complete={**self.complete, layer: status in _COMPLETE})
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """``34 MiB of 71 MiB, 3 of 7 layers``; empty before the first."""
-        if not self.there:
+        if not self.complete:
             return ""
-        layers = f"{sum(self.there.values())} of {len(self.there)} layers"
-        some, whole = (sum(pair[n] for pair in self.loaded.values()) for n in (0, 1))
-        return f"{size(some)} of {size(whole)}, {layers}" if whole else layers
+        layers = f"{sum(self.complete.values())} of {len(self.complete)} layers"
+        current, total = (sum(pair[n] for pair in self.loaded.values()) for n in (0, 1))
+        return f"{size(current)} of {size(total)}, {layers}" if total else layers
 
 
-async def pull(engine: Engine, step: ApiCall, tell: Callable[[str], None]) -> Json:
+async def pull(engine: Engine, step: ApiCall, on_progress: Callable[[str], None]) -> Json:
     """Sends a pull and waits for its end; ``tell`` hears how far it is. Returns ``{"Image": ID}`` where that can be
     found. The engine gives up where we leave. Raises ``BackendError``."""
-    layers, said, name = Layers(), "", ""
+    layers, last_text, name = Layers(), "", ""
     async with engine.progress(step.path, step.headers) as batches:
         async for lines in batches:
             for line in lines:
-                layers = layers.heard(line)
+                layers = layers.updated(line)
                 # Its last line: ``Status: Downloaded newer image for nginx:1.28``.
                 name = str(nested(line, "status") or "").partition(" image for ")[2] or name
-            if layers.sentence != said:
-                said = layers.sentence
-                tell(said)
+            if layers.message != last_text:
+                last_text = layers.message
+                on_progress(last_text)
     with contextlib.suppress(BackendError):
         return {"Image": nested(await engine.call("GET", f"/images/{image_segments(name)}/json"), "Id")}
     return None

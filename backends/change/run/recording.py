@@ -14,7 +14,7 @@ from backends.change.line import redacted_line, render
 from backends.change.request import Request
 from backends.change.run.identity import digest, fingerprint, inspected_identity, planned_identity
 from backends.change.run.outcome import id_of
-from backends.change.run.unfinished import Record, State, Step, Tracker
+from backends.change.run.unfinished import ChangeRecord, Step, StepState, Tracker
 from backends.change.spec import nested
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.change.verbs import verb_of
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from backends.change.run.changer import Prepared
 
 
-def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> Record:
+def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
     """The record of a change that is about to be sent. ``restores`` come last, and reverse as many first parts."""
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -41,7 +41,7 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
         folder = os.getcwd()
     except OSError:
         folder = ""
-    return Record(id=uuid4().hex[:12], title=redacted_text(title), folder=folder, steps=tuple(steps))
+    return ChangeRecord(id=uuid4().hex[:12], title=redacted_text(title), folder=folder, steps=tuple(steps))
 
 
 def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
@@ -56,14 +56,14 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
         elif separable:
             single = type(request).read((request.arguments[number],), request.options)
             targets = tuple(target for target in prepared.compiled.targets if target.id == step.id)
-            undo = verb_of(single).undo(single, Compiled(single, (write,), (), targets), prepared.known).request
+            undo = verb_of(single).undo(single, Compiled(single, (write,), (), targets), prepared.snapshot).request
             step = replace(step, group=first + number, line=_stored(single), undo=_stored(undo) or _reverse(step))
         elif step.action == "start" and (name := request.options.text("name")):
             step = replace(step, what=f"start container {name}", name=name, line=_line("start", name))
         else:
             step = replace(step, undo=_reverse(step))
-        if step.node in prepared.known.nodes:
-            host = _line("-H", f"ssh://{prepared.known.node_name(step.node)}")
+        if step.node in prepared.snapshot.nodes:
+            host = _line("-H", f"ssh://{prepared.snapshot.node_name(step.node)}")
             step = replace(step, line=step.line.replace("docker", host, 1), undo=step.undo.replace("docker", host, 1))
         yield step
 
@@ -81,12 +81,12 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
         name, id, before = target.name, target.id, digest(target.before)
     elif noun in _KINDS:
         id = prepared.bound.get((Kind(noun), name), "")
-        if not id and (known := getattr(prepared.known, collection).get(name)) is not None:
-            id, name = name, known.name
+        if not id and (existing := getattr(prepared.snapshot, collection).get(name)) is not None:
+            id, name = name, existing.name
     node = prepared.entry.node
-    where = f" on {prepared.known.node_name(node)}" if node else ""
+    where = f" on {prepared.snapshot.node_name(node)}" if node else ""
     what = f"{action} {noun} {name}".strip() + where
-    identity = planned_identity(prepared.known, collection, name) if action == "remove" else ""
+    identity = planned_identity(prepared.snapshot, collection, name) if action == "remove" else ""
     step = Step(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
     planned = fingerprint(collection, write.body) if collection == "services" and write.body else ""
     return replace(step, name=name, id=id, identity=identity, before=before, planned=planned)
@@ -120,16 +120,18 @@ class WriteRecorder:
         changed = {}
         for at, step in self._previous.items():
             if self._tracker.undoes:
-                marked = replace(step, state=State.UNDOING, reverted=written)
+                marked = replace(step, state=StepState.UNDOING, reverted=written)
             else:
-                marked = replace(step, state=State.SENT, after=written, before=digest(target.before) if target else "")
+                marked = replace(
+                    step, state=StepState.SENT, after=written, before=digest(target.before) if target else ""
+                )
             changed[at] = replace(marked, time=self._now(), foreign=False)
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
         """Notes that the write was made, and the ID of what it created, also for the later steps on that object."""
         path, steps = write.parsed, self._operation.record.steps
-        state = State.PENDING if self._tracker.undoes else State.DONE
+        state = StepState.PENDING if self._tracker.undoes else StepState.DONE
         changed = {at: replace(steps[at], state=state) for at in self._previous}
         if path.action == "create" and not write.is_pull:
             identity = inspected_identity(path.collection, response)

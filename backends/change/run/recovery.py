@@ -9,25 +9,26 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 from pathlib import Path
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.cli.surroundings import Surroundings
-from backends.change.diagnostic import Severity, said
+from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.line import parse_line
+from backends.change.plan_summary import PlanSummary, Together
 from backends.change.request import Request
-from backends.change.run.batch import whole_of
-from backends.change.run.changer import Changer, Prepared, Taken, Tell
+from backends.change.run.batch import merge_plans
+from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
 from backends.change.run.identity import digest, fingerprint, inspected_identity
 from backends.change.run.journal import Ending
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.recording import step_of
 from backends.change.run.report import ChangeResult
-from backends.change.run.together import AllOrNone, Part, forgotten, refused, side_by_side
+from backends.change.run.together import AllOrNone, Part, apply_concurrently, refused, wait_for_network_removal
 from backends.change.run.unfinished import (
+    ChangeRecord,
     InUse,
     Operation,
-    Record,
-    State,
     Step,
+    StepState,
     Tracker,
     abandoned,
     folder_of,
@@ -35,7 +36,6 @@ from backends.change.run.unfinished import (
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import inspect_path
-from backends.change.story import Story, Together
 from backends.errors import BackendError, NotFound
 from backends.model import Key, Kind, Service, Task
 from backends.state.service_health import rollback_left_open
@@ -43,9 +43,9 @@ from backends.state.wording import listing, plural
 from backends.wire import rfc3339
 
 #: Seconds that a step waits for the rollouts of the steps before it, and between two looks.
-_ROLLOUT, _LOOKS = 300.0, 0.5
+_ROLLOUT_TIMEOUT, _POLL_INTERVAL = 300.0, 0.5
 #: Seconds that the engine has to tell how far a step got.
-_PROBE = 10.0
+_PROBE_TIMEOUT = 10.0
 #: Seconds after which a create that was sent no longer takes effect; the managers give up after 20.
 _IN_FLIGHT = 30.0
 #: The state of a container after an action, by the field of its ``State`` that shows it.
@@ -59,7 +59,7 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
+class RecoveryCommand:
     """A command that makes or undoes the steps at these positions."""
 
     line: str
@@ -71,29 +71,29 @@ class Command:
 class Unfinished:
     """An interrupted change."""
 
-    stored: Record
-    record: Record
+    stored: ChangeRecord
+    record: ChangeRecord
     """With the states that the engine told."""
 
     @property
     def summary(self) -> str:
         """``2 of 5 steps done; not done: …``."""
         steps = self.record.steps
-        left = listing([*dict.fromkeys(step.what for step in steps if step.state is not State.DONE)], 4)
-        unknown = sum(step.state in (State.SENT, State.UNDOING) for step in steps)
-        count = f"{sum(step.state is State.DONE for step in steps)} of {plural(len(steps), 'step')} done"
+        left = listing([*dict.fromkeys(step.what for step in steps if step.state is not StepState.DONE)], 4)
+        unknown = sum(step.state in (StepState.SENT, StepState.UNDOING) for step in steps)
+        count = f"{sum(step.state is StepState.DONE for step in steps)} of {plural(len(steps), 'step')} done"
         return f"{count}{f', {unknown} unknown' if unknown else ''}; left: {left}."
 
-    def commands(self, *, undo: bool) -> tuple[list[Command], list[str]]:
+    def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
         """(the commands of one way out, in order; what that way cannot do)."""
         steps = list(enumerate(self.record.steps))
         if undo:
-            begun = ((at, step) for at, step in reversed(steps) if step.state is not State.PENDING)
-            commands = [Command("" if step.foreign else step.undo, step, (at,)) for at, step in begun]
+            started = ((at, step) for at, step in reversed(steps) if step.state is not StepState.PENDING)
+            commands = [RecoveryCommand("" if step.foreign else step.undo, step, (at,)) for at, step in started]
         else:
-            left = ((at, step) for at, step in steps if step.state is not State.DONE and not _replaced(step))
+            left = ((at, step) for at, step in steps if step.state is not StepState.DONE and not _replaced(step))
             groups = (list(members) for _, members in groupby(left, lambda pair: pair[1].group))
-            commands = [Command(g[0][1].line, g[0][1], tuple(at for at, _ in g)) for g in groups]
+            commands = [RecoveryCommand(g[0][1].line, g[0][1], tuple(at for at, _ in g)) for g in groups]
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
@@ -112,18 +112,18 @@ class Unfinished:
             return f"It cannot be undone: there is no way back from {listing(impossible)}. {note}".strip()
         parts = [parse_line(command.line) for command in commands]
         if errors := next((part for part in parts if not isinstance(part, Request)), None):
-            return f"Its record has a command that cannot be read: {said(errors[0])}"
+            return f"Its record has a command that cannot be read: {format_diagnostic(errors[0])}"
         title = self.record.title
-        know = [f"Cannot be undone: {listing(impossible, 8)}."] if impossible else []
-        know += [note] if note else []
+        cautions = [f"Cannot be undone: {listing(impossible, 8)}."] if impossible else []
+        cautions += [note] if note else []
         if undo and (lost := [c.step.name for c in commands if c.step.collection in ("secrets", "configs")]):
-            know.append(f"The content of {listing(lost, 8)} is lost.")
+            cautions.append(f"The content of {listing(lost, 8)} is lost.")
         if not undo and any(isinstance(part, StackDeploy) for part in parts):
-            know.append("The compose file and its variables are read again, as they are now.")
+            cautions.append("The compose file and its variables are read again, as they are now.")
         return Recovery(
             parts=tuple(part for part in parts if isinstance(part, Request)),
             name="undo" if undo else "finish",
-            story=Story(f"{'Undo' if undo else 'Finish'}: {title}", (), know=tuple(know)),
+            summary=PlanSummary(f"{'Undo' if undo else 'Finish'}: {title}", (), cautions=tuple(cautions)),
             done=f"{title}: {'undone' if undo else 'finished'}",
             unfinished=self,
             undo=undo,
@@ -148,7 +148,7 @@ async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path
     out to be complete, or not begun."""
     records, unreadable = abandoned(folder_of(changer.journal))
     changes = []
-    for record in (record for record in records if record.made_in(changer.cluster.snapshot)):
+    for record in (record for record in records if record.belongs_to(changer.cluster.snapshot)):
         states = await asyncio.gather(*(_probed(changer, step) for step in record.steps))
         change = Unfinished(record, replace(record, steps=tuple(states)))
         if change.record.half_done:
@@ -165,27 +165,27 @@ def discard(changer: Changer, change: Unfinished) -> None:
         operation.discard()
 
 
-async def _inspect(changer: Changer, step: Step, word: str) -> Spec | None:
+async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
     """The object of a step by ID or name; ``None`` where there is none. Raises ``BackendError``."""
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
     try:
-        return as_object(await engine.call("GET", inspect_path(step.collection, word)))
+        return as_object(await engine.call("GET", inspect_path(step.collection, reference)))
     except NotFound:
         return None
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
     """The step with the state that the engine tells; unchanged where it cannot."""
-    in_flight = step.state in (State.SENT, State.UNDOING)
+    in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
-    unidentified = (step.action, step.state) == ("create", State.DONE) and not (step.id or step.identity)
-    by_identity = step.action == "remove" and step.state is not State.DONE and bool(step.identity)
+    unidentified = (step.action, step.state) == ("create", StepState.DONE) and not (step.id or step.identity)
+    by_identity = step.action == "remove" and step.state is not StepState.DONE and bool(step.identity)
     if not (in_flight or unidentified or by_identity) or step.collection not in _INSPECTED or not step.name:
         return step
-    creates = unidentified or (step.action, step.state) in (("create", State.SENT), ("remove", State.UNDOING))
+    creates = unidentified or (step.action, step.state) in (("create", StepState.SENT), ("remove", StepState.UNDOING))
     try:
-        async with asyncio.timeout(_PROBE):
+        async with asyncio.timeout(_PROBE_TIMEOUT):
             current = await _inspect(changer, step, step.name if creates else step.id or step.name)
     except (BackendError, TimeoutError):
         return step
@@ -201,7 +201,7 @@ async def _probed(changer: Changer, step: Step) -> Step:
         done = (current is None) == (step.action == "remove")
     elif step.action == "update" and step.collection != "containers" and current is not None:
         written = fingerprint(step.collection, current)
-        if digest(current.get("Spec")) == step.before or (step.state is State.UNDOING and written == step.reverted):
+        if digest(current.get("Spec")) == step.before or (step.state is StepState.UNDOING and written == step.reverted):
             done = False
         elif written == step.after:
             done = True
@@ -212,18 +212,18 @@ async def _probed(changer: Changer, step: Step) -> Step:
         done = current is not None and nested(current, "State", field) is value
     else:
         return step
-    return replace(step, state=State.DONE if done else State.PENDING)
+    return replace(step, state=StepState.DONE if done else StepState.PENDING)
 
 
 def _is_our_creation(step: Step, current: Spec) -> bool:
     """Tells whether an object is as the step's write described it, and was created when that was sent."""
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
-    expected = step.reverted if step.state is State.UNDOING else step.after
+    expected = step.reverted if step.state is StepState.UNDOING else step.after
     in_time = created is not None and created <= step.time + _IN_FLIGHT
     return in_time and fingerprint(step.collection, current) == expected
 
 
-async def _conflict(changer: Changer, recovery: Recovery, command: Command, prepared: Prepared) -> str:
+async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryCommand, prepared: Prepared) -> str:
     """Says how a planned command would destroy somebody else's work; empty where it would not."""
     step, steps = command.step, recovery.unfinished.record.steps
     ours = {steps[at].target for at in command.positions}
@@ -252,41 +252,41 @@ async def _conflict(changer: Changer, recovery: Recovery, command: Command, prep
     return ""
 
 
-def _changed_since(record: Record, parts: Sequence[Part]) -> list[str]:
+def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
     """Names of the objects that the parts update, and that are not as the interrupted change found or left them."""
     names = []
-    to_create = {step.target for step in record.steps if step.action == "create" and step.state is not State.DONE}
+    to_create = {step.target for step in record.steps if step.action == "create" and step.state is not StepState.DONE}
     for target in (target for _, prepared in parts for target in prepared.compiled.targets):
         steps = [step for step in record.steps if step.id == target.id and (step.before or step.after)]
-        known = {value for step in steps for value in (step.before, step.after, step.reverted)}
+        digests = {value for step in steps for value in (step.before, step.after, step.reverted)}
         collection = f"{target.kind}s"
-        changed = steps and not known & {digest(target.before), fingerprint(collection, target.before)}
+        changed = steps and not digests & {digest(target.before), fingerprint(collection, target.before)}
         if changed or (collection, target.name) in to_create:
             names.append(target.name)
     return list(dict.fromkeys(names))
 
 
-async def _plan(changer: Changer, recovery: Recovery, command: Command, request: Request) -> Part | str:
+async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
     """Plans one command for the objects that the change was made to; or says why it cannot be."""
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
-    meant = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
+    expected = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
     try:
         request = replace(request, node=step.node if step.node in changer.cluster.snapshot.nodes else request.node)
-        at = await changer.at(request)
-        around = _in_folder(at.surroundings, recovery.unfinished.record.folder)
-        prepared = await at.prepare(request, around, meant=meant)
+        node_changer = await changer.for_request(request)
+        env = _in_folder(node_changer.environment, recovery.unfinished.record.folder)
+        prepared = await node_changer.prepare(request, env, expected=expected)
         if not isinstance(prepared, Prepared):
-            return said(prepared[0])
-        return await _conflict(changer, recovery, command, prepared) or (at, prepared)
+            return format_diagnostic(prepared[0])
+        return await _conflict(changer, recovery, command, prepared) or (node_changer, prepared)
     except BadCommand as error:
-        return said(error.errors[0])
+        return format_diagnostic(error.errors[0])
     except BackendError as error:
         return str(error)
 
 
-def _in_folder(around: Surroundings, folder: str) -> Surroundings:
-    return replace(around, folder=folder, read_file=lambda path: around.read_file(str(Path(folder, path))))
+def _in_folder(env: CommandEnvironment, folder: str) -> CommandEnvironment:
+    return replace(env, folder=folder, read_file=lambda path: env.read_file(str(Path(folder, path))))
 
 
 async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering | tuple[FlagError, ...]:
@@ -297,8 +297,8 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
     parts = tuple(part for part in planned if not isinstance(part, str))
     first = planned[0]
     if not parts or (isinstance(first, str) and not recovery.undo):
-        return (FlagError(f"{recovery.story.title}: {first}"),)
-    whole, story = whole_of([prepared for _, prepared in parts]), recovery.story
+        return (FlagError(f"{recovery.summary.title}: {first}"),)
+    whole, summary = merge_plans([prepared for _, prepared in parts]), recovery.summary
     later = [
         f"{command.line} cannot be planned now ({part.rstrip('.')}); it is tried when its turn comes."
         for command, part in zip(commands, planned, strict=True)
@@ -308,12 +308,12 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
         later.append(f"This may overwrite what somebody else has changed in {listing(changed, 8)} since.")
     plan = replace(
         whole.plan,
-        title=story.title,
+        title=summary.title,
         main=(
             f"It was interrupted: {recovery.unfinished.summary}",
             *(f"{n}. {c.line}" for n, c in enumerate(commands, 1)),
         ),
-        know=(*story.know, *later, *whole.plan.know),
+        cautions=(*summary.cautions, *later, *whole.plan.cautions),
         facts=tuple(fact for fact in whole.plan.facts if fact[0] != "undo"),
         request=recovery,
         command=" && ".join(command.line for command in commands),
@@ -326,38 +326,40 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
 class Recovering(AllOrNone):
     """A planned way out. Finishing stops at a failure; undoing goes on, to restore as much as it can."""
 
-    planned: tuple[tuple[Command, Part | str], ...]
+    planned: tuple[tuple[RecoveryCommand, Part | str], ...]
 
-    async def make(self, tell: Tell, taken: Taken) -> ChangeResult:
+    async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
         recovery = self.whole.plan.request
         assert isinstance(recovery, Recovery)
-        self.changer.refuse()
-        change, begun = recovery.unfinished, self.changer.clock.monotonic()
+        self.changer.require_writable()
+        change, started = recovery.unfinished, self.changer.clock.monotonic()
         try:
             with Operation(change.record, folder_of(self.changer.journal), resumes=change.stored) as operation:
-                failures = await self._send_all(operation, recovery, tell, taken)
+                failures = await self._send_all(operation, recovery, on_progress, on_accepted)
                 if not failures:
                     operation.discard()
-                kept = " It can still be finished or undone." if operation.record.half_done else ""
+                hint = " It can still be finished or undone." if operation.record.half_done else ""
         except InUse as error:
             return refused(recovery, str(error))
         if failures:
-            return refused(recovery, f"{recovery.story.title}: {' '.join(failures)}{kept}")
-        seconds = self.changer.clock.monotonic() - begun
-        sentence = f"{recovery.done} in {max(1, round(seconds))} s"
+            return refused(recovery, f"{recovery.summary.title}: {' '.join(failures)}{hint}")
+        seconds = self.changer.clock.monotonic() - started
+        message = f"{recovery.done} in {max(1, round(seconds))} s"
         skipped = [step.what for step in change.record.steps if _replaced(step) and not recovery.undo]
         if impossible := change.commands(undo=recovery.undo)[1] + skipped:
-            sentence += f", except: {listing(impossible, 8)}"
-        return ChangeResult(Ending.DONE, sentence, Outcome(recovery, OutcomeState.DONE, sentence), seconds)
+            message += f", except: {listing(impossible, 8)}"
+        return ChangeResult(Ending.DONE, message, Outcome(recovery, OutcomeState.DONE, message), seconds)
 
-    async def _send_all(self, operation: Operation, recovery: Recovery, tell: Tell, taken: Taken) -> list[str]:
+    async def _send_all(
+        self, operation: Operation, recovery: Recovery, on_progress: ProgressCallback, on_accepted: AcceptedCallback
+    ) -> list[str]:
         failures: list[str] = []
         written: set[str] = set()
         for wave in _waves([command for command, _ in self.planned]):
             step = self.planned[wave[0]][0].step
             if not step.parallel and (step.collection == "networks" or not recovery.undo):
-                await self._rollouts_ended(operation, tell)
-            parts: list[tuple[Command, Part]] = []
+                await self._wait_for_rollouts(operation, on_progress)
+            parts: list[tuple[RecoveryCommand, Part]] = []
             for number in wave:
                 command, part = self.planned[number]
                 if isinstance(part, str) or part[1].plan.errors or command.step.id in written:
@@ -368,24 +370,24 @@ class Recovering(AllOrNone):
                     continue
                 tracker = Tracker(operation, command.positions, recovery.undo)
                 parts.append((command, (replace(part[0], tracker=tracker), part[1])))
-                tell(f"{number + 1} of {len(self.planned)}: {command.line}")
-            ends = await side_by_side([part for _, part in parts], tell, taken, to_the_end=True)
-            for (command, part), end in zip(parts, ends, strict=True):
-                await forgotten(*part)
+                on_progress(f"{number + 1} of {len(self.planned)}: {command.line}")
+            results = await apply_concurrently([part for _, part in parts], on_progress, on_accepted, keep_going=True)
+            for (command, part), result in zip(parts, results, strict=True):
+                await wait_for_network_removal(*part)
                 # A service that was broken before must not keep the others from getting their ports back.
                 tolerated = (
-                    step.parallel and wave[-1] + 1 < len(self.planned) and end.outcome.state is OutcomeState.DONE
+                    step.parallel and wave[-1] + 1 < len(self.planned) and result.outcome.state is OutcomeState.DONE
                 )
-                if not end.good and not tolerated:
-                    failures.append(f"{command.line}: {end.text.rstrip('.')}.")
+                if not result.ok and not tolerated:
+                    failures.append(f"{command.line}: {result.text.rstrip('.')}.")
             if failures and not recovery.undo:
                 break
         return failures
 
-    async def _rollouts_ended(self, operation: Operation, tell: Tell) -> None:
+    async def _wait_for_rollouts(self, operation: Operation, on_progress: ProgressCallback) -> None:
         """Waits for the rollouts that the interrupted process did not see to their end."""
         clock = self.changer.clock
-        end = clock.monotonic() + _ROLLOUT
+        end = clock.monotonic() + _ROLLOUT_TIMEOUT
         for step in operation.record.steps:
             if (step.action, step.collection) != ("update", "services"):
                 continue
@@ -395,8 +397,8 @@ class Recovering(AllOrNone):
                         break
                 except BackendError:
                     return
-                tell(f"waiting for the rollout of {step.name}")
-                await clock.sleep(_LOOKS)
+                on_progress(f"waiting for the rollout of {step.name}")
+                await clock.sleep(_POLL_INTERVAL)
 
 
 async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
@@ -409,7 +411,7 @@ async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
     return not rollback_left_open(service, tasks, changer.cluster.snapshot.nodes)
 
 
-def _waves(commands: Sequence[Command]) -> list[list[int]]:
+def _waves(commands: Sequence[RecoveryCommand]) -> list[list[int]]:
     """Positions of the commands that are sent together: pauses or restores of different services."""
     waves: list[list[int]] = []
     for number, command in enumerate(commands):

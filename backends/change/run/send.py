@@ -10,10 +10,10 @@ from typing import Protocol
 
 from backends.api import Json
 from backends.change.request import Request
-from backends.change.run.engine_words import explained
+from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import Ending, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState, id_of
-from backends.change.run.settle import Reconnect, is_there, made, open_end, settle
+from backends.change.run.settle import Reconnect, inconclusive_reason, recover_response, service_exists, settle
 from backends.change.run.watch import is_watched
 from backends.change.service.merge import merge
 from backends.change.spec import as_object, nested
@@ -25,13 +25,13 @@ from backends.state.feed.clock import Clock, SystemClock
 from backends.state.wording import listing
 
 #: A join answers after up to 20 s, a write without quorum after up to 20 s.
-_WRITE_LIMIT = 40.0
+_WRITE_TIMEOUT = 40.0
 #: Tries for a spec whose version moved on by itself.
 _TRIES = 4
 #: A join that is answered so may still happen by itself.
-_GOES_ON = "Timeout was reached before node joined"
+_JOIN_TIMED_OUT = "Timeout was reached before node joined"
 #: Somebody else removes it at this moment.
-_GOING = "is already in progress"
+_REMOVAL_IN_PROGRESS = "is already in progress"
 
 
 #: HTTP status of a container that is as it was to become: stopped, or running.
@@ -87,14 +87,14 @@ async def send(
         if readonly:
             raise ReadOnly(readonly)
         return await sender.send()
-    await journal.begin(entry)
+    await journal.record_start(entry)
     ended = entry.ended(Ending.UNKNOWN, "Interrupted while it was being sent.")
     try:
         if readonly:
             ended = entry.ended(Ending.REFUSED, "Refused: the session is read-only.")
             raise ReadOnly(readonly)
         outcome = await sender.send()
-        ended = _with_new_objects(entry, outcome).ended(_ending(outcome), outcome.sentence)
+        ended = _with_new_objects(entry, outcome).ended(_ending(outcome), outcome.message)
     finally:
         # Its beginning is there; that it was sent is not made undone by a full disk.
         with contextlib.suppress(OSError):
@@ -105,24 +105,22 @@ async def send(
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
     """Adds the objects that were created, ``service/ID``, and how one is removed to which the engine gave a name."""
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
-    made = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
-    if made and not entry.undo and not nested(steps[0].body, "Name"):
-        kind, id = made[0]
+    created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
+    if created and not entry.undo and not nested(steps[0].body, "Name"):
+        kind, id = created[0]
         entry = replace(
             entry, undo=command_line("docker", kind, "rm", *(["--force"] if kind == "container" else []), id), lost=""
         )
-    return replace(entry, objects=entry.objects or tuple(f"{kind}/{id}" for kind, id in made))
+    return replace(entry, objects=entry.objects or tuple(f"{kind}/{id}" for kind, id in created))
 
 
 def _ending(outcome: Outcome) -> Ending:
     if outcome.state is OutcomeState.DONE:
-        return Ending.TAKEN if is_watched(outcome.request) else Ending.DONE
+        return Ending.ACCEPTED if is_watched(outcome.request) else Ending.DONE
     return Ending(outcome.state.value)
 
 
-async def look_again(
-    outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock
-) -> Outcome:
+async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock) -> Outcome:
     """Looks once more for what was not known, now that the engine answers; nothing is sent."""
     if outcome.lost is None:
         return outcome
@@ -130,11 +128,13 @@ async def look_again(
     if await settle(outcome.request, step, target, engine, reconnect, clock) is not WriteResult.DONE:
         return outcome
     done = (*outcome.done, step)
-    answers = (*outcome.answers, await made(step, engine))
+    responses = (*outcome.responses, await recover_response(step, engine))
     left = len(compiled.writes) - len(done)
-    sentence = f"{len(done)} of {len(compiled.writes)} done; the rest was not sent." if left else _FOUND
+    message = f"{len(done)} of {len(compiled.writes)} done; the rest was not sent." if left else _FOUND
     state = OutcomeState.REFUSED if left else OutcomeState.DONE
-    return replace(outcome, state=state, sentence=sentence, done=done, answers=answers, error=None, hint="", lost=None)
+    return replace(
+        outcome, state=state, message=message, done=done, responses=responses, error=None, hint="", lost=None
+    )
 
 
 class _Sender:
@@ -152,10 +152,10 @@ class _Sender:
         self._compiled, self._engine, self._pull = compiled, engine, pull
         self._reconnect, self._clock, self._observer = reconnect, clock, observer
         self._done: list[ApiCall] = []
-        self._answers: list[Json] = []
-        self._refused: list[BackendError] = []
+        self._responses: list[Json] = []
+        self._errors: list[BackendError] = []
         self._warnings = [*compiled.warnings]
-        self._said = "Done."
+        self._done_message = "Done."
         """Sentence for a change that is done."""
 
     @property
@@ -167,13 +167,13 @@ class _Sender:
         outcome = await self._send_all()
         prints, stays = verb_of(self._request).prints, verb_of(self._request).stays
         if outcome.finding is not None and outcome.done and stays is not None:
-            left = await stays(outcome.answers, self._engine)
-            sentence = f"{outcome.finding.sentence} {left}".strip()
-            return replace(outcome, sentence=sentence, hint=outcome.finding.instead)
+            leftovers = await stays(outcome.responses, self._engine)
+            message = f"{outcome.finding.message} {leftovers}".strip()
+            return replace(outcome, message=message, hint=outcome.finding.instead)
         if outcome.state is not OutcomeState.DONE or prints is None:
             return outcome
         try:
-            return replace(outcome, shown=await prints(self._request, self._compiled, outcome.answers, self._engine))
+            return replace(outcome, output=await prints(self._request, self._compiled, outcome.responses, self._engine))
         except BackendError:
             return outcome  # the change itself is done
 
@@ -183,19 +183,19 @@ class _Sender:
             if ended is not None:
                 return ended
             if step.id_file:
-                self._write_id(step.id_file, id_of(self._answers[-1]))
-        if self._refused:
-            return self._refusal(self._refused[0])
-        return self._outcome(OutcomeState.DONE, self._said)
+                self._write_id(step.id_file, id_of(self._responses[-1]))
+        if self._errors:
+            return self._refusal(self._errors[0])
+        return self._outcome(OutcomeState.DONE, self._done_message)
 
     async def _observed(self, number: int, step: ApiCall, target: SpecChange | None) -> Outcome | None:
         if self._observer is None:
-            return await self._one(step, target)
+            return await self._send_one(step, target)
         done = len(self._done)
         self._observer.sending(number, step, target)
-        outcome = await self._one(step, target)
+        outcome = await self._send_one(step, target)
         if len(self._done) > done:
-            self._observer.accepted(step, self._answers[-1])
+            self._observer.accepted(step, self._responses[-1])
         elif outcome is None or outcome.state is not OutcomeState.UNKNOWN:
             self._observer.rejected()
         return outcome
@@ -211,43 +211,43 @@ class _Sender:
     def _with_new_ids(self, step: ApiCall) -> ApiCall:
         """The step with the IDs of what was created before it."""
         text, path = json.dumps(step.body), step.path
-        for before, answer in zip(self._done, self._answers, strict=True):
-            if before.makes:
-                text = text.replace(json.dumps(before.makes), json.dumps(id_of(answer)))
-                path = path.replace(before.makes, id_of(answer))
+        for before, response in zip(self._done, self._responses, strict=True):
+            if before.id_placeholder:
+                text = text.replace(json.dumps(before.id_placeholder), json.dumps(id_of(response)))
+                path = path.replace(before.id_placeholder, id_of(response))
         return replace(step, body=json.loads(text), path=path)
 
-    async def _one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
+    async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
         """Sends one write; the outcome where nothing further is to be sent."""
         if step.effects and all(effect.missing for effect in step.effects):
-            self._found_done(step, None, self._said)  # whatever has that name by now was not in the plan
+            self._mark_done(step, None, self._done_message)  # whatever has that name by now was not in the plan
             return None
         for _ in range(_TRIES):
             try:
-                answer = await self._call(step)
+                response = await self._call(step)
             except BackendError as error:
                 if isinstance(error, ApiError) and error.status == _NOT_MODIFIED:
-                    self._found_done(step, None, _ALREADY)
+                    self._mark_done(step, None, _ALREADY)
                     return None
-                happened = open_end(step, error)
-                if happened:
-                    return await self._lost(step, target, error, happened)
+                reason = inconclusive_reason(step, error)
+                if reason:
+                    return await self._on_lost_response(step, target, error, reason)
                 if "out of sequence" in error.original and target is not None:
-                    moved = await self._moved(step, target)
-                    if isinstance(moved, Outcome):
-                        return moved
-                    if moved is None:
-                        self._found_done(step, None, _ALREADY)
+                    resolved = await self._on_version_conflict(step, target)
+                    if isinstance(resolved, Outcome):
+                        return resolved
+                    if resolved is None:
+                        self._mark_done(step, None, _ALREADY)
                         return None
-                    step, target = moved
+                    step, target = resolved
                     continue
                 # A create that was sent twice by the managers: the name was free when it was planned.
-                if isinstance(error, Conflict) and await is_there(step, self._engine):
-                    self._found_done(step, await made(step, self._engine), _ALREADY)
+                if isinstance(error, Conflict) and await service_exists(step, self._engine):
+                    self._mark_done(step, await recover_response(step, self._engine), _ALREADY)
                     return None
-                return self._bad(step, error)
+                return self._on_error(step, error)
             self._done.append(step)
-            self._answers.append(answer)
+            self._responses.append(response)
             return None
         return self._outcome(OutcomeState.CONFLICT, "Somebody else keeps changing it.", hint="Try again in a moment.")
 
@@ -255,35 +255,35 @@ class _Sender:
         if step.is_pull and self._pull is not None:
             return await self._pull(step)
         headers = step.headers or None
-        limit = step.limit or _WRITE_LIMIT
+        limit = step.timeout or _WRITE_TIMEOUT
         return await self._engine.call(step.method, step.path, body=step.body, headers=headers, timeout=limit)
 
-    def _bad(self, step: ApiCall, error: BackendError) -> Outcome | None:
+    def _on_error(self, step: ApiCall, error: BackendError) -> Outcome | None:
         """A refusal. Several names, and things to remove, are independent of each other: the rest is done all the
         same."""
         # A removal by somebody else may hang: that is no success for an object that the user named.
-        going = _GOING in error.original and step.parsed.name not in self._request.subjects
-        if step.may_lack and (isinstance(error, NotFound) or going):
-            self._found_done(step, None, self._said)
+        being_removed = _REMOVAL_IN_PROGRESS in error.original and step.parsed.name not in self._request.subjects
+        if step.missing_ok and (isinstance(error, NotFound) or being_removed):
+            self._mark_done(step, None, self._done_message)
             return None
-        if _GOES_ON in error.original:
-            finding = explained(error)
+        if _JOIN_TIMED_OUT in error.original:
+            finding = explain_error(error)
             return self._outcome(
-                OutcomeState.UNKNOWN, finding.sentence, error=error, finding=finding, hint=finding.instead
+                OutcomeState.UNKNOWN, finding.message, error=error, finding=finding, hint=finding.instead
             )
-        self._refused.append(error)
-        apart = len(self._request.subjects) > 1 or all(one.method == "DELETE" for one in self._compiled.writes)
-        return None if apart else self._refusal(error, apart=False)
+        self._errors.append(error)
+        independent = len(self._request.subjects) > 1 or all(one.method == "DELETE" for one in self._compiled.writes)
+        return None if independent else self._refusal(error, independent=False)
 
-    def _refusal(self, error: BackendError, *, apart: bool = True) -> Outcome:
+    def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
         """What the engine refused, behind what was done. Where the rest was given up for it, that is named."""
         flags = frozenset(verb_of(self._request).table)
-        finding = explained(error, flags)
-        sentence, hint = finding.sentence, finding.instead
+        finding = explain_error(error, flags)
+        message, hint = finding.message, finding.instead
         if self._done:
-            sentence = f"{self._so_far(names=not apart)}{sentence}"
-            hint = hint or ("" if apart else "Mend that and do it again: what is done stays as it is.")
-        return self._outcome(OutcomeState.REFUSED, sentence, error=error, finding=finding, hint=hint)
+            message = f"{self._so_far(names=not independent)}{message}"
+            hint = hint or ("" if independent else "Mend that and do it again: what is done stays as it is.")
+        return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
         """``2 of 5 done (front, web); then:``, where some is done."""
@@ -291,67 +291,71 @@ class _Sender:
         named = f" ({listing(done, 8)})" if names else ""
         return f"{len(done)} of {len(self._compiled.writes)} done{named}; then: " if done else ""
 
-    def _found_done(self, step: ApiCall, answer: Json, said: str) -> None:
+    def _mark_done(self, step: ApiCall, response: Json, message: str) -> None:
         self._done.append(step)
-        self._answers.append(answer)
-        self._said = said
+        self._responses.append(response)
+        self._done_message = message
 
-    async def _moved(self, step: ApiCall, target: SpecChange) -> tuple[ApiCall, SpecChange] | Outcome | None:
+    async def _on_version_conflict(
+        self, step: ApiCall, target: SpecChange
+    ) -> tuple[ApiCall, SpecChange] | Outcome | None:
         """The object has another version by now. Where its spec is as it was (a rollout moves the version too), the
         same is sent again; else both changes are put side by side and nothing is sent. ``None`` where it is as it was
         to become: a manager whose leader went away sends the change once more to the next one, which refuses what the
         first has done."""
         try:
-            found = await self._engine.call("GET", target.path)
+            response = await self._engine.call("GET", target.path)
         except BackendError as error:
             return self._refusal(error)
-        current = found if isinstance(found, dict) else {}
+        current = response if isinstance(response, dict) else {}
         version = int(nested(current, "Version", "Index") or 0)
         theirs = current.get("Spec")
         if theirs == target.result_of(step) != target.before:
             return None
-        both = merge(as_object(target.before), as_object(target.after), as_object(theirs))
+        merged = merge(as_object(target.before), as_object(target.after), as_object(theirs))
         params = {**step.parsed.params, "version": str(version)}
-        fresh = replace(step, path=f"{target.place}/update{query(**params)}", body=both)
+        fresh = replace(step, path=f"{target.base_path}/update{query(**params)}", body=merged)
         renewed = replace(
-            target, version=version, before=as_object(theirs), after=both, previous=current.get("PreviousSpec")
+            target, version=version, before=as_object(theirs), after=merged, previous=current.get("PreviousSpec")
         )
         if as_object(target.before) == as_object(theirs):  # a rollout moves the version too
             return fresh, renewed
-        sentence = f"{target.name or target.kind} was changed by somebody else meanwhile."
+        message = f"{target.name or target.kind} was changed by somebody else meanwhile."
         if len(self._compiled.writes) > 1:
             done = f"{len(self._done)} of {len(self._compiled.writes)} done; then: " if self._done else ""
             hint = "Do it again: the plan shows what is left, and what would be lost."
-            return self._outcome(OutcomeState.CONFLICT, f"{done}{sentence}", hint=hint)
+            return self._outcome(OutcomeState.CONFLICT, f"{done}{message}", hint=hint)
         return self._outcome(
             OutcomeState.CONFLICT,
-            sentence,
+            message,
             retry=Compiled(self._request, (fresh,), self._compiled.warnings, (renewed,)),
             hint="Review both changes and send them together, or cancel.",
         )
 
-    async def _lost(
-        self, step: ApiCall, target: SpecChange | None, error: BackendError, happened: str
+    async def _on_lost_response(
+        self, step: ApiCall, target: SpecChange | None, error: BackendError, reason: str
     ) -> Outcome | None:
         """The outcome where it was not found done; what follows is sent only behind what is known to be done."""
-        seen = await settle(self._request, step, target, self._engine, self._reconnect, self._clock)
-        if seen is WriteResult.DONE:
-            self._found_done(step, await made(step, self._engine), _FOUND)
+        result = await settle(self._request, step, target, self._engine, self._reconnect, self._clock)
+        if result is WriteResult.DONE:
+            self._mark_done(step, await recover_response(step, self._engine), _FOUND)
             return None
-        words = {
+        explanations = {
             WriteResult.NOT_YET: "So far it is not done; it was not sent again.",
             WriteResult.UNSURE: "Whether it was done is unknown; it was not sent again.",
         }
         name = nested(step.body, "Name")
         about = f"{name}: " if self._done and isinstance(name, str) else ""
-        sentence = f"{self._so_far()}{about}{happened} {words[seen]}"
+        message = f"{self._so_far()}{about}{reason} {explanations[result]}"
         hint = "Check before trying again."
-        return self._outcome(OutcomeState.UNKNOWN, sentence, error=error, hint=hint, lost=(step, target))
+        return self._outcome(OutcomeState.UNKNOWN, message, error=error, hint=hint, lost=(step, target))
 
-    def _outcome(self, state: OutcomeState, sentence: str, **more: object) -> Outcome:
+    def _outcome(self, state: OutcomeState, message: str, **more: object) -> Outcome:
         warnings = [*self._warnings]
-        for answer in self._answers:
-            told = answer.get("Warnings") or answer.get("Warning") if isinstance(answer, dict) else None
-            warnings += [str(w) for w in told] if isinstance(told, list) else [str(told)] if told else []
-        outcome = Outcome(self._request, state, sentence, tuple(self._done), tuple(self._answers))
+        for response in self._responses:
+            reported = response.get("Warnings") or response.get("Warning") if isinstance(response, dict) else None
+            warnings += (
+                [str(w) for w in reported] if isinstance(reported, list) else [str(reported)] if reported else []
+            )
+        outcome = Outcome(self._request, state, message, tuple(self._done), tuple(self._responses))
         return replace(outcome, warnings=tuple(warnings), **more)  # type: ignore[arg-type]

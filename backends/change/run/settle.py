@@ -14,13 +14,13 @@ from backends.change.service.changes import changes
 from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Lookup, SpecChange, WriteResult, filters, inspect_path, query
 from backends.change.verbs import verb_of
-from backends.errors import ApiError, BackendError, BadAnswer, Disconnected, NotFound, TimedOut
+from backends.errors import ApiError, BackendError, BadResponse, Disconnected, NotFound, TimedOut
 from backends.state.feed.clock import Clock
 
 #: Waits between looks, in seconds: about half a minute in all.
-_PAUSES = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0)
+_POLL_DELAYS = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0)
 #: Seconds after which nothing more is looked at where each look hangs, too.
-_LIMIT = 35.0
+_TIMEOUT = 35.0
 Reconnect = Callable[[], Awaitable[None]]
 
 #: A manager that ceases to lead gives up waiting for its proposals and says so; they are still in its log, and the next
@@ -34,18 +34,18 @@ _GIVEN_UP = re.compile(
     r"|code = (?:Canceled|DeadlineExceeded|Aborted|Unavailable)\b"
 )
 #: Here the engine answers of itself, and has put everything back where it answers with an error.
-_OWN = ("init", "join", "leave", "unlock")
+_LOCAL_ACTIONS = ("init", "join", "leave", "unlock")
 #: HTTP statuses of a proxy that passed the request on and got no answer.
 _PROXIES = (502, 504)
 
 
-def open_end(step: ApiCall, error: BackendError) -> str:
+def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
     """Explains an answer after which a write may still be made; empty where it is not made."""
-    if isinstance(error, Disconnected | TimedOut | BadAnswer):
+    if isinstance(error, Disconnected | TimedOut | BadResponse):
         return str(error)
     if isinstance(error, ApiError) and error.status in _PROXIES:
         return "The proxy in front of the engine got no answer from it."
-    if step.parsed.collection == "swarm" and step.parsed.action in _OWN:
+    if step.parsed.collection == "swarm" and step.parsed.action in _LOCAL_ACTIONS:
         return ""
     if _LEADERLESS.search(error.original):
         return "The managers lost their leader before they agreed on it."
@@ -56,22 +56,22 @@ async def settle(
     request: Request, step: ApiCall, target: SpecChange | None, engine: Lookup, reconnect: Reconnect, clock: Clock
 ) -> WriteResult:
     """Looks for the effect of a write until it is seen, or for half a minute."""
-    look, seen = verb_of(request).look, WriteResult.UNSURE
+    probe, result = verb_of(request).probe, WriteResult.UNSURE
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(_LIMIT):
-            for pause in _PAUSES:
+        async with asyncio.timeout(_TIMEOUT):
+            for pause in _POLL_DELAYS:
                 try:
-                    seen = await (_look(step, target, engine) if look is None else look(step, engine))
-                    if seen is WriteResult.DONE:
+                    result = await (_probe(step, target, engine) if probe is None else probe(step, engine))
+                    if result is WriteResult.DONE:
                         break
                 except BackendError:
                     with contextlib.suppress(BackendError):
                         await reconnect()
                 await clock.sleep(pause)
-    return seen
+    return result
 
 
-async def is_there(step: ApiCall, engine: Lookup) -> bool:
+async def service_exists(step: ApiCall, engine: Lookup) -> bool:
     """Tells whether the service to create exists just as requested."""
     body = as_object(step.body)
     name = str(body.get("Name", ""))
@@ -83,23 +83,23 @@ async def is_there(step: ApiCall, engine: Lookup) -> bool:
         return False
 
 
-async def made(step: ApiCall, engine: Lookup) -> Json:
+async def recover_response(step: ApiCall, engine: Lookup) -> Json:
     """Stands in for the lost answer to a write: the ID of a new service, secret or config."""
     name = step.body.get("Name") if isinstance(step.body, dict) else None
     if step.path not in ("/services/create", "/secrets/create", "/configs/create") or not isinstance(name, str):
         return None
     try:
-        found = await engine.call("GET", inspect_path(step.parsed.collection, name))
+        inspected = await engine.call("GET", inspect_path(step.parsed.collection, name))
     except BackendError:
         return None
-    return {"ID": str(as_object(found).get("ID", ""))}
+    return {"ID": str(as_object(inspected).get("ID", ""))}
 
 
-async def _look(step: ApiCall, target: SpecChange | None, engine: Lookup) -> WriteResult:
+async def _probe(step: ApiCall, target: SpecChange | None, engine: Lookup) -> WriteResult:
     """Looks for what a write creates, replaces or removes."""
     collection, action = step.parsed.collection, step.parsed.action
     if action == "remove":
-        return WriteResult.DONE if await _there(collection, step.parsed.name, engine) is None else WriteResult.NOT_YET
+        return WriteResult.DONE if await _inspect(collection, step.parsed.name, engine) is None else WriteResult.NOT_YET
     if target is not None:
         return await _replaced(target, target.result_of(step), engine)
     body = as_object(step.body)
@@ -110,13 +110,13 @@ async def _look(step: ApiCall, target: SpecChange | None, engine: Lookup) -> Wri
         return await _service(name, body, engine)
     if collection in ("secrets", "configs"):
         listed = await engine.call("GET", f"/{collection}{query(filters=filters(name=[name]))}")
-        there = any(nested(entry, "Spec", "Name") == name for entry in (listed if isinstance(listed, list) else ()))
+        exists = any(nested(entry, "Spec", "Name") == name for entry in (listed if isinstance(listed, list) else ()))
     else:
-        there = await _there(collection, name, engine) is not None
-    return WriteResult.DONE if there else WriteResult.NOT_YET
+        exists = await _inspect(collection, name, engine) is not None
+    return WriteResult.DONE if exists else WriteResult.NOT_YET
 
 
-async def _there(collection: str, name: str, engine: Lookup) -> Any:
+async def _inspect(collection: str, name: str, engine: Lookup) -> Any:
     try:
         return await engine.call("GET", inspect_path(collection, name))
     except NotFound:
@@ -124,18 +124,20 @@ async def _there(collection: str, name: str, engine: Lookup) -> Any:
 
 
 async def _service(name: str, body: dict[str, Any], engine: Lookup) -> WriteResult:
-    found = await _there("services", name, engine)
-    if found is None:
+    service = await _inspect("services", name, engine)
+    if service is None:
         return WriteResult.NOT_YET
     # The engine adds fields of its own; what was sent must be there.
-    missing = [change for change in changes(body, as_object(as_object(found).get("Spec"))) if change.before is not None]
+    missing = [
+        change for change in changes(body, as_object(as_object(service).get("Spec"))) if change.before is not None
+    ]
     return WriteResult.UNSURE if missing else WriteResult.DONE
 
 
-async def _replaced(target: SpecChange, wanted: Json, engine: Lookup) -> WriteResult:
-    found = as_object(await engine.call("GET", target.path))
-    spec = found.get("Spec")
+async def _replaced(target: SpecChange, desired: Json, engine: Lookup) -> WriteResult:
+    inspected = as_object(await engine.call("GET", target.path))
+    spec = inspected.get("Spec")
     # A rollout, or a node that goes, moves the version as well.
-    if nested(found, "Version", "Index") == target.version or spec == target.before != wanted:
+    if nested(inspected, "Version", "Index") == target.version or spec == target.before != desired:
         return WriteResult.NOT_YET
-    return WriteResult.DONE if spec == wanted else WriteResult.UNSURE
+    return WriteResult.DONE if spec == desired else WriteResult.UNSURE

@@ -18,7 +18,7 @@ from typing import Self
 import msgspec
 
 from backends import folders
-from backends.change.run.journal import Journal, whereabouts
+from backends.change.run.journal import Journal, cluster_ids
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.shutdown import FOLDER, Running, running
 from backends.model import Snapshot
@@ -26,7 +26,7 @@ from backends.model import Snapshot
 FORMAT = 1
 
 
-class State(StrEnum):
+class StepState(StrEnum):
     """How far a step is."""
 
     PENDING = "pending"
@@ -75,7 +75,7 @@ class Step:
     """Its object was found neither as it was before nor as this step leaves it."""
     parallel: bool = False
     """It is sent together with its neighbours of the same kind."""
-    state: State = State.PENDING
+    state: StepState = StepState.PENDING
 
     @property
     def target(self) -> tuple[str, str]:
@@ -84,7 +84,7 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Record:
+class ChangeRecord:
     """A change of several steps."""
 
     format: int = FORMAT
@@ -98,15 +98,15 @@ class Record:
     """The working directory, for relative paths in its commands."""
     steps: tuple[Step, ...]
 
-    def made_in(self, known: Snapshot) -> bool:
+    def belongs_to(self, snapshot: Snapshot) -> bool:
         """Tells whether it was made in the swarm, or on the plain engine, of ``known``."""
-        swarm, engine = whereabouts(known)
+        swarm, engine = cluster_ids(snapshot)
         return self.swarm == swarm if self.swarm else bool(engine) and self.engine == engine
 
     @property
     def half_done(self) -> bool:
         """False where all steps are done, or none."""
-        return {step.state for step in self.steps} not in ({State.DONE}, {State.PENDING})
+        return {step.state for step in self.steps} not in ({StepState.DONE}, {StepState.PENDING})
 
 
 def folder_of(journal: Journal) -> Path | None:
@@ -114,7 +114,7 @@ def folder_of(journal: Journal) -> Path | None:
     return journal.path.parent / FOLDER if journal.path is not None else None
 
 
-def abandoned(folder: Path | None) -> tuple[list[Record], list[Path]]:
+def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
     """(records that no live process works on, oldest first; files that this version cannot read)."""
     records, unreadable = [], []
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
@@ -131,10 +131,10 @@ def abandoned(folder: Path | None) -> tuple[list[Record], list[Path]]:
     return sorted(records, key=lambda record: record.time), unreadable
 
 
-def read(path: Path) -> Record:
+def read(path: Path) -> ChangeRecord:
     """Raises ``OSError``, ``ValueError`` or ``MsgspecError``."""
     with path.open("rb") as file:
-        record = msgspec.json.decode(file.read(), type=Record)
+        record = msgspec.json.decode(file.read(), type=ChangeRecord)
         if os.fstat(file.fileno()).st_uid != os.geteuid():
             raise ValueError("it belongs to another user")
     if record.format != FORMAT or record.id != path.stem or not record.steps:
@@ -168,7 +168,7 @@ class Operation:
     The record stays where the change is left half done and nobody was told. A record that cannot be written does not
     stop the change: the journal, in the same folder, asks about that."""
 
-    def __init__(self, record: Record, folder: Path | None, *, resumes: Record | None = None) -> None:
+    def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
         """``resumes`` is the stored record that it takes over; entering raises ``InUse`` where that is not possible."""
         self.record, self._resumes = record, resumes
         self.resumed = resumes is not None
@@ -221,12 +221,12 @@ class Operation:
         self.record = replace(self.record, steps=steps)
         if not store:
             return
-        if all(step.state is State.DONE for step in steps):
+        if all(step.state is StepState.DONE for step in steps):
             self.discard()
             self.running.finished.set()
         elif self._path is not None and self._descriptor is not None:
             with contextlib.suppress(OSError):
-                folders.keep(self._path, msgspec.json.encode(self.record).decode())
+                folders.write_private(self._path, msgspec.json.encode(self.record).decode())
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,5 +241,5 @@ class Tracker:
         """Records the outcome. About a write that got no response, the engine is asked later."""
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()
-        state, steps = State.PENDING if self.undoes else State.DONE, self.operation.record.steps
+        state, steps = StepState.PENDING if self.undoes else StepState.DONE, self.operation.record.steps
         self.operation.update({at: replace(steps[at], state=state) for at in done})

@@ -8,14 +8,14 @@ from dataclasses import replace
 from typing import Any
 
 from backends.api import Cluster, Interest
-from backends.change.node.watch import NodeWatch, judge_node
+from backends.change.node.watch import NodeWatch, evaluate_node
+from backends.change.plan_summary import Effect
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.service.changes import changes, restarts
-from backends.change.service.convergence import Convergence, Progress, Watch, judge
+from backends.change.service.changes import changes, strongest_effect
+from backends.change.service.convergence import Convergence, ConvergenceState, Watch, evaluate_convergence
 from backends.change.spec import as_object
 from backends.change.steps import Compiled, SpecChange
-from backends.change.story import Effect
 from backends.change.verbs import verb_of
 from backends.model import Changes, Key, Kind, LinkState, Service, Snapshot
 from backends.quoting import command_line
@@ -28,7 +28,7 @@ Goal = Watch | NodeWatch
 
 def is_watched(request: Request) -> bool:
     """Tells whether a change is watched after the engine has taken it: not with ``-d``."""
-    return verb_of(request).goes_on(request)
+    return verb_of(request).is_watched(request)
 
 
 def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goal, ...]:
@@ -36,9 +36,9 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
     the services that it changes are listed."""
     if outcome.state is not OutcomeState.DONE:
         return ()
-    found: list[Goal] = [
-        Watch(str(as_object(answer).get("ID", "")), replaces=False, name=str(as_object(step.body).get("Name", "")))
-        for step, answer in zip(outcome.done, outcome.answers, strict=False)
+    goals: list[Goal] = [
+        Watch(str(as_object(response).get("ID", "")), replaces=False, name=str(as_object(step.body).get("Name", "")))
+        for step, response in zip(outcome.done, outcome.responses, strict=False)
         if step.path == "/services/create"
     ]
     # A write is repeated with a later version if its object has moved on since the plan.
@@ -46,17 +46,19 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
     for planned in compiled.targets:
         target = replace(planned, version=versions.get(planned.id, planned.version))
         if target.kind == "node":
-            found.append(_node(target))
+            goals.append(_node(target))
         if target.kind != "service":
             continue
         rolling = any("rollback=previous" in step.path for step in compiled.writes)
-        replaces = rolling or restarts(changes(as_object(target.before), as_object(target.after))) is Effect.RESTARTS
-        known = before.services.get(target.id)
-        started = known.update.started if known is not None and known.update is not None else None
+        replaces = (
+            rolling or strongest_effect(changes(as_object(target.before), as_object(target.after))) is Effect.RESTARTS
+        )
+        service = before.services.get(target.id)
+        started = service.update.started if service is not None and service.update is not None else None
         tasks = frozenset(task.id for task in relations(before).tasks_of(target.id))
-        found.append(Watch(target.id, replaces, tasks, started or 0.0, rolling, target.version, target.name))
-    found += [_unchanged(before.services[id], before) for id in compiled.unchanged if id in before.services]
-    return tuple(found)
+        goals.append(Watch(target.id, replaces, tasks, started or 0.0, rolling, target.version, target.name))
+    goals += [_unchanged(before.services[id], before) for id in compiled.unchanged if id in before.services]
+    return tuple(goals)
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
@@ -87,17 +89,17 @@ def _node(target: SpecChange) -> NodeWatch:
 
 
 #: Seconds to wait for the error of the task that ended a rollout.
-_REASON = 8.0
+_REASON_TIMEOUT = 8.0
 #: Seconds that a task may find no node before that counts as a failure.
-_WAITS = 15.0
+_PENDING_TIMEOUT = 15.0
 #: Seconds of silence after which the state of the change is unknown.
-_SILENT = 60.0
+_DISCONNECT_TIMEOUT = 60.0
 #: Seconds between two looks for a newer listing; one that changes nothing is not announced.
-_RELOOK = 0.1
+_RECHECK_INTERVAL = 0.1
 _UNKNOWN = "Its progress is unknown: "
 #: Services that are named in a line of progress.
-_NAMED = 4
-_GONE = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DENIED})
+_MAX_NAMED = 4
+_DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DENIED})
 
 
 class _Freshness:
@@ -141,10 +143,10 @@ class _Freshness:
 class ChangeWatcher:
     """Judges one change again and again, and remembers since when all of it has been running."""
 
-    def __init__(self, target: Goal, clock: Clock, *, patient: bool = False) -> None:
+    def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
         """``patient`` waits for ever for an engine that does not answer, and for a node that takes a task."""
-        self.target, self._clock, self._patient = target, clock, patient
-        self._begun = clock.monotonic()
+        self.target, self._clock, self._wait_forever = target, clock, wait_forever
+        self._started = clock.monotonic()
         self._since: dict[str, float] = {}
         """Since when something has been so: ``seen``, ``full``, ``stopped``, ``waits``, ``silent``."""
         self._ended: Convergence | None = None
@@ -155,24 +157,24 @@ class ChangeWatcher:
     @property
     def elapsed(self) -> float:
         """Seconds since the change was sent."""
-        return self._clock.monotonic() - self._begun
+        return self._clock.monotonic() - self._started
 
-    def look(self, snapshot: Snapshot) -> Convergence:
+    def evaluate(self, snapshot: Snapshot) -> Convergence:
         """Judges a snapshot; a final result stays."""
         if self._ended is not None:
             return self._ended
         now = self._clock.monotonic()
-        standing = self._judged(snapshot, now)
-        if standing.progress.ended:
-            full = self._since.get("full", now) if standing.progress is Progress.CONVERGED else now
+        status = self._evaluate(snapshot, now)
+        if status.progress.ended:
+            full = self._since.get("full", now) if status.progress is ConvergenceState.CONVERGED else now
             if isinstance(self.target, Watch) and not self.target.written:
-                standing = replace(standing, hint=_retry_hint(self.target.name, standing.progress))
-            self._ended = standing = replace(standing, took=full - self._begun, wait=None)
-        return standing
+                status = replace(status, hint=_retry_hint(self.target.name, status.progress))
+            self._ended = status = replace(status, took=full - self._started, wait=None)
+        return status
 
-    def _judged(self, snapshot: Snapshot, now: float) -> Convergence:
+    def _evaluate(self, snapshot: Snapshot, now: float) -> Convergence:
         if isinstance(self.target, NodeWatch):
-            return self._heard(self._if_fresh(judge_node(self.target, snapshot), snapshot), snapshot, now)
+            return self._if_connected(self._if_fresh(evaluate_node(self.target, snapshot), snapshot), snapshot, now)
         tasks = relations(snapshot).tasks_of(self.target.service_id)
         live = frozenset(task.id for task in tasks if task.state == task.desired_state == "running")
         if self._live - live:  # a task may end and be replaced between two snapshots
@@ -183,66 +185,68 @@ class ChangeWatcher:
         if service is not None and service.version > self.target.version:
             self._since.setdefault("seen", now)
         seen = now - self._since["seen"] if "seen" in self._since else None
-        standing = judge(self.target, snapshot, elapsed=now - self._begun, steady=steady, seen=seen)
-        self._lasts("full", standing.wanted > 0 and standing.running == standing.wanted, now)
-        standing = self._without_node(self._with_reason(standing, now), now)
-        return self._heard(self._if_fresh(standing, snapshot), snapshot, now)
+        status = evaluate_convergence(self.target, snapshot, elapsed=now - self._started, steady=steady, seen=seen)
+        self._duration("full", status.wanted > 0 and status.running == status.wanted, now)
+        status = self._without_node(self._with_reason(status, now), now)
+        return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
-    def _if_fresh(self, standing: Convergence, snapshot: Snapshot) -> Convergence:
+    def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
         """Holds back a result until the snapshot has caught up with the write."""
         awaited = self._freshness.awaited(snapshot)
         # A manager that demoted itself gets no further listings.
-        blind = isinstance(self.target, NodeWatch) and standing.progress is Progress.CONVERGED and self.target.role
-        if not awaited or not standing.progress.ended or blind:
-            return standing
-        return replace(standing, progress=Progress.WORKING, sentence=awaited, wait=_RELOOK)
+        blind = (
+            isinstance(self.target, NodeWatch) and status.progress is ConvergenceState.CONVERGED and self.target.role
+        )
+        if not awaited or not status.progress.ended or blind:
+            return status
+        return replace(status, progress=ConvergenceState.WORKING, message=awaited, wait=_RECHECK_INTERVAL)
 
-    def _lasts(self, what: str, so: bool, now: float) -> float:
+    def _duration(self, condition: str, holds: bool, now: float) -> float:
         """For how many seconds something has been so."""
-        if not so:
-            self._since.pop(what, None)
+        if not holds:
+            self._since.pop(condition, None)
             return 0.0
-        return now - self._since.setdefault(what, now)
+        return now - self._since.setdefault(condition, now)
 
-    def _with_reason(self, standing: Convergence, now: float) -> Convergence:
+    def _with_reason(self, status: Convergence, now: float) -> Convergence:
         """A rollout that stopped is told with its task's error, which comes a moment after the service's own state:
         services send events, tasks are listed."""
-        if standing.failures or standing.progress not in (Progress.PAUSED, Progress.ROLLED_BACK):
-            return standing
-        left = _REASON - self._lasts("stopped", True, now)
-        return replace(standing, progress=Progress.WORKING, wait=left) if left > 0 else standing
+        if status.failures or status.progress not in (ConvergenceState.PAUSED, ConvergenceState.ROLLED_BACK):
+            return status
+        left = _REASON_TIMEOUT - self._duration("stopped", True, now)
+        return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
-    def _without_node(self, standing: Convergence, now: float) -> Convergence:
+    def _without_node(self, status: Convergence, now: float) -> Convergence:
         """A task that finds no node for long is a failure: the swarm itself would wait for ever."""
-        waits = standing.progress is Progress.WORKING and bool(standing.waiting)
-        left = _WAITS - self._lasts("waits", waits, now)
-        if not waits or self._patient:
-            return standing
+        waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
+        left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
+        if not waits or self._wait_forever:
+            return status
         if left > 0:
-            return replace(standing, wait=left if standing.wait is None else min(left, standing.wait))
-        return replace(standing, progress=Progress.FAILED, sentence=standing.waiting)
+            return replace(status, wait=left if status.wait is None else min(left, status.wait))
+        return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
-    def _heard(self, standing: Convergence, snapshot: Snapshot, now: float) -> Convergence:
+    def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
         """Keeps stale news from ending the watch; after long silence the state is unknown."""
-        lost = snapshot.link.state in _GONE
-        left = _SILENT - self._lasts("silent", lost, now)
+        lost = snapshot.link.state in _DISCONNECTED
+        left = _DISCONNECT_TIMEOUT - self._duration("silent", lost, now)
         if not lost:
-            return standing
-        sentence = f"{_UNKNOWN}{snapshot.link.problem or 'the engine does not answer.'}"
-        if left > 0 or self._patient:
-            wait = None if self._patient else left
-            return replace(standing, progress=Progress.WORKING, sentence=sentence, wait=wait)
-        return replace(standing, progress=Progress.LOST, sentence=sentence)
+            return status
+        message = f"{_UNKNOWN}{snapshot.link.problem or 'the engine does not answer.'}"
+        if left > 0 or self._wait_forever:
+            wait = None if self._wait_forever else left
+            return replace(status, progress=ConvergenceState.WORKING, message=message, wait=wait)
+        return replace(status, progress=ConvergenceState.LOST, message=message)
 
 
-def _retry_hint(name: str, progress: Progress) -> str:
+def _retry_hint(name: str, progress: ConvergenceState) -> str:
     """What helps a failing service that a deploy did not write."""
     retry = (
         f"It is as the file says, so it was not written: {command_line('docker service update --force', name)} retries"
     )
-    if progress is Progress.PAUSED:
+    if progress is ConvergenceState.PAUSED:
         return f"{retry}, {command_line('docker service rollback', name)} goes back."
-    return f"{retry}." if progress is Progress.FAILED else ""
+    return f"{retry}." if progress is ConvergenceState.FAILED else ""
 
 
 async def watch_all(
@@ -251,53 +255,53 @@ async def watch_all(
     *,
     clock: Clock | None = None,
     limit: float | None = None,
-    patient: bool = False,
+    wait_forever: bool = False,
     until: asyncio.Event | None = None,
 ) -> AsyncGenerator[tuple[Convergence, ...], None]:
     """Standings of all targets as they change, the last ones final: each ended, or still working when ``limit``
     seconds have passed, or ``until`` is set. Leaving the iterator leaves the change running. The caller says with
     ``Cluster.watch`` what it needs (``wanted``)."""
     clock = clock or SystemClock()
-    heard, until = asyncio.Event(), until or asyncio.Event()
+    updated, until = asyncio.Event(), until or asyncio.Event()
 
     def listen(_: Changes) -> None:
-        heard.set()
+        updated.set()
 
     unsubscribe = cluster.subscribe(listen)
     last: tuple[Convergence, ...] | None = None
-    watchers = [ChangeWatcher(target, clock, patient=patient) for target in targets]
+    watchers = [ChangeWatcher(target, clock, wait_forever=wait_forever) for target in targets]
     try:
         while watchers:
-            heard.clear()
-            standings = tuple(watcher.look(cluster.snapshot) for watcher in watchers)
-            if standings != last:
-                yield standings
-                last = standings
+            updated.clear()
+            statuses = tuple(watcher.evaluate(cluster.snapshot) for watcher in watchers)
+            if statuses != last:
+                yield statuses
+                last = statuses
             left = None if limit is None else limit - watchers[0].elapsed
-            if all(one.progress.ended for one in standings) or (left is not None and left <= 0) or until.is_set():
+            if all(one.progress.ended for one in statuses) or (left is not None and left <= 0) or until.is_set():
                 return
-            waits = [one.wait for one in standings if not one.progress.ended]
-            await _pause((heard, until), clock, min((w for w in waits if w is not None), default=None), left)
+            waits = [one.wait for one in statuses if not one.progress.ended]
+            await _pause((updated, until), clock, min((w for w in waits if w is not None), default=None), left)
     finally:
         unsubscribe()
 
 
-def told(targets: Sequence[Goal], standings: Sequence[Convergence]) -> str:
+def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> str:
     """How it stands, in a line; empty where all has ended. Of several services only numbers, and the last error."""
-    working = [(target, one) for target, one in zip(targets, standings, strict=True) if not one.progress.ended]
-    unknown = any(one.sentence.startswith(_UNKNOWN) for _, one in working)
+    working = [(target, one) for target, one in zip(targets, statuses, strict=True) if not one.progress.ended]
+    unknown = any(one.message.startswith(_UNKNOWN) for _, one in working)
     if len(targets) < 2 or not working or unknown or any(isinstance(target, NodeWatch) for target in targets):
-        return " ".join(dict.fromkeys(one.sentence for _, one in working))
-    short = [(target.name, one) for target, one in working if not 0 < one.wanted <= one.running]
-    if 0 < len(short) <= _NAMED and all(one.wanted for _, one in short):
-        text = ", ".join(f"{name} {one.running} of {one.wanted}" for name, one in short)
+        return " ".join(dict.fromkeys(one.message for _, one in working))
+    incomplete = [(target.name, one) for target, one in working if not 0 < one.wanted <= one.running]
+    if 0 < len(incomplete) <= _MAX_NAMED and all(one.wanted for _, one in incomplete):
+        text = ", ".join(f"{name} {one.running} of {one.wanted}" for name, one in incomplete)
     else:
-        run = len(working) - len(short) + sum(one.progress is Progress.CONVERGED for one in standings)
+        run = len(working) - len(incomplete) + sum(one.progress is ConvergenceState.CONVERGED for one in statuses)
         text = f"{run} of {len(targets)} services run"
-    return next((f"{text}; {name}: {one.failures[0]}" for name, one in short if one.failures), text)
+    return next((f"{text}; {name}: {one.failures[0]}" for name, one in incomplete if one.failures), text)
 
 
-def wanted(targets: Sequence[Goal]) -> Interest:
+def interest_for(targets: Sequence[Goal]) -> Interest:
     """Interest that keeps the goals fresh."""
     services = frozenset(target.service_id for target in targets if isinstance(target, Watch))
     nodes = any(isinstance(target, NodeWatch) for target in targets)

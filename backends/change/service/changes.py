@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
+from backends.change.plan_summary import ChangedValue, Effect
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.spec import Spec, nested
-from backends.change.story import ChangedValue, Effect
-from backends.redaction import HIDDEN, redacted_text, redacted_value, redacted_words
-from backends.state.wording import differing, listing, short_image
+from backends.redaction import HIDDEN, redacted_arguments, redacted_text, redacted_value
+from backends.state.wording import listing, short_image, truncate_at_difference
 
 
 def _port_key(value: Any) -> str:
@@ -61,10 +61,10 @@ def keyed(path: Path, values: Any) -> dict[str, Any] | None:
     if key is None or not isinstance(values, list):
         return None
     try:
-        found = {key(value): value for value in values}
+        by_key = {key(value): value for value in values}
     except AttributeError:
         return None
-    return found if len(found) == len(values) else None
+    return by_key if len(by_key) == len(values) else None
 
 
 def fields(spec: Spec) -> dict[Path, Any]:
@@ -112,14 +112,14 @@ class FieldChange:
         """Its effect on running tasks."""
         return next(effect for prefix, effect in _EFFECTS if self.path[: len(prefix)] == prefix)
 
-    def what(self, networks: Mapping[str, str] | None = None) -> str:
+    def label(self, networks: Mapping[str, str] | None = None) -> str:
         """``env LOG_LEVEL``."""
-        return words(self.path, networks)
+        return path_label(self.path, networks)
 
     @property
     def values(self) -> tuple[str, str]:
         """Both values for people, secrets included; empty where there is none."""
-        return _shown(self.path, self.before), _shown(self.path, self.after)
+        return _format_value(self.path, self.before), _format_value(self.path, self.after)
 
 
 def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
@@ -132,14 +132,14 @@ def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
     )
 
 
-def restarts(found: Iterable[FieldChange]) -> Effect:
+def strongest_effect(field_changes: Iterable[FieldChange]) -> Effect:
     """The strongest effect of several changes: where anything restarts tasks, a changed placement does so too."""
-    effects = {change.effect for change in found}
+    effects = {change.effect for change in field_changes}
     return next((e for e in (Effect.RESTARTS, Effect.MOVES) if e in effects), Effect.NONE)
 
 
 #: Nouns of paths; the longest that fits counts, and the rest of the path follows.
-_WORDS: Mapping[Path, str] = {
+_LABELS: Mapping[Path, str] = {
     ("Name",): "name",
     ("Labels",): "label",
     ("UpdateConfig",): "update",
@@ -189,11 +189,11 @@ _WORDS: Mapping[Path, str] = {
 }
 
 
-def words(path: Path, networks: Mapping[str, str] | None = None) -> str:
+def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
     """A path for people: ``env LOG_LEVEL``, ``port 8080/tcp``, ``update delay``. ``networks`` has network names by
     ID."""
     for length in range(len(path), 0, -1):
-        noun = _WORDS.get(path[:length])
+        noun = _LABELS.get(path[:length])
         if noun is not None:
             rest = " ".join(path[length:])
             rest = (networks or {}).get(rest, rest) if noun == "network" else rest
@@ -215,12 +215,12 @@ _LONG_VALUE = 60
 #: An image, and the platforms that come with it.
 IMAGE, PLATFORMS = (*CONTAINER, "Image"), ("TaskTemplate", "Placement", "Platforms")
 #: Values that only follow from others; a restart counts up.
-_FOLLOWING = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
+_DERIVED = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
 
 
-def changed_values(found: Iterable[FieldChange], networks: Mapping[str, str]) -> tuple[ChangedValue, ...]:
+def changed_values(field_changes: Iterable[FieldChange], networks: Mapping[str, str]) -> tuple[ChangedValue, ...]:
     """Changes in words, without secrets and without values that only follow from others."""
-    return tuple(_changed_value(change, networks) for change in found if change.path[:3] not in _FOLLOWING)
+    return tuple(_changed_value(change, networks) for change in field_changes if change.path[:3] not in _DERIVED)
 
 
 def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
@@ -229,26 +229,26 @@ def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
     for path in _KEYED:
         old, new = (keyed(path, nested(spec, *path)) or {} for spec in (before, after))
         if path[:2] == CONTAINER and old == new and list(old) != list(new):
-            what = f"order of {words(path)}"
-            rows.append(ChangedValue(what, ", ".join(old), ", ".join(new), Effect.RESTARTS, f"The {what} changes."))
+            label = f"order of {path_label(path)}"
+            rows.append(ChangedValue(label, ", ".join(old), ", ".join(new), Effect.RESTARTS, f"The {label} changes."))
     return tuple(rows)
 
 
 def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedValue:
-    what, (old, new) = change.what(networks), _both_shown(change)
+    label, (old, new) = change.label(networks), _format_pair(change)
     if old == new and HIDDEN not in old and None not in (change.before, change.after):
         old, new = map(redacted_text, change.values)  # the difference is in a detail that is usually left out
     if change.before is None:
-        sentence = f"{what} is added" + (f": {new}." if new and not what.endswith(f" {new}") else ".")
+        message = f"{label} is added" + (f": {new}." if new and not label.endswith(f" {new}") else ".")
     elif change.after is None:
-        sentence = f"{what} is removed" + (f" (was {old})." if old and not what.endswith(f" {old}") else ".")
+        message = f"{label} is removed" + (f" (was {old})." if old and not label.endswith(f" {old}") else ".")
     else:
-        short_old, short_new = differing(old, new, _LONG_VALUE)
-        sentence = f"{what}: {short_old or 'empty'} → {short_new or 'empty'}."
-    return ChangedValue(what, old, new, change.effect, sentence)
+        short_old, short_new = truncate_at_difference(old, new, _LONG_VALUE)
+        message = f"{label}: {short_old or 'empty'} → {short_new or 'empty'}."
+    return ChangedValue(label, old, new, change.effect, message)
 
 
-def _both_shown(change: FieldChange) -> tuple[str, str]:
+def _format_pair(change: FieldChange) -> tuple[str, str]:
     values, path = (change.before, change.after), change.path
     if path[-1] == "Image":
         old, new = (str(value or "") for value in values)
@@ -258,10 +258,11 @@ def _both_shown(change: FieldChange) -> tuple[str, str]:
     if "Networks" in path:
         return _attached(change.before), _attached(change.after)
     if path[2:3] in (("Secrets",), ("Configs",)):
-        return _referred(change.before), _referred(change.after)
+        return _format_file(change.before), _format_file(change.after)
     if path[-1] in ("Args", "Command", "Test"):
         old, new = (
-            " ".join(redacted_words(value or (), change.entrypoints if path[-1] == "Args" else ())) for value in values
+            " ".join(redacted_arguments(value or (), change.entrypoints if path[-1] == "Args" else ()))
+            for value in values
         )
     else:
         old, new = (redacted_value(path[-1], text) if text else "" for text in change.values)
@@ -278,7 +279,7 @@ def _attached(value: Any) -> str:
     return "" if value is None else f"as {listing(aliases)}" if aliases else "attached"
 
 
-def _referred(value: Any) -> str:
+def _format_file(value: Any) -> str:
     """The file of a secret or config in the container; its name and path are in the path of the value."""
     file = value.get("File") if isinstance(value, dict) else None
     return f"mode {int(file.get('Mode') or 0):o} of {file.get('UID')}:{file.get('GID')}" if file else ""
@@ -293,7 +294,7 @@ _UNITS: Mapping[str, Callable[[int], str]] = {
 }
 
 
-def _shown(path: Path, value: Any) -> str:
+def _format_value(path: Path, value: Any) -> str:
     """A value for people, on one line, secrets included."""
     if value is None:
         return ""
@@ -306,7 +307,7 @@ def _shown(path: Path, value: Any) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
     if isinstance(value, dict):
-        return ", ".join(f"{key} {_shown((), member)}".strip() for key, member in value.items())
+        return ", ".join(f"{key} {_format_value((), member)}".strip() for key, member in value.items())
     if isinstance(value, list):
-        return " ".join(_shown((), member) for member in value)
+        return " ".join(_format_value((), member) for member in value)
     return str(value)

@@ -57,50 +57,50 @@ def subject(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
     return CheckedService(spec, decode.services(body)[0], updating)
 
 
-def _check_spec(found: CheckedService, snapshot: Snapshot, api_version: str) -> Iterator[Diagnostic]:
-    yield from _identity(found, snapshot)
-    yield from _ports(found, snapshot)
-    yield from _networks(found, snapshot)
-    yield from _mounts(found, snapshot, api_version)
-    yield from _swap(found.spec)
-    yield from _log_driver(found, snapshot)
-    yield from _placement(found, snapshot)
-    for sentence in ignored_settings(found.spec, found.service, snapshot):
-        yield warning(sentence, found.flag("constraint"), "a constraint that excludes old engines, or upgrade them")
+def _check_spec(checked: CheckedService, snapshot: Snapshot, api_version: str) -> Iterator[Diagnostic]:
+    yield from _identity(checked, snapshot)
+    yield from _ports(checked, snapshot)
+    yield from _networks(checked, snapshot)
+    yield from _mounts(checked, snapshot, api_version)
+    yield from _swap(checked.spec)
+    yield from _log_driver(checked, snapshot)
+    yield from _placement(checked, snapshot)
+    for message in ignored_settings(checked.spec, checked.service, snapshot):
+        yield warning(message, checked.flag("constraint"), "a constraint that excludes old engines, or upgrade them")
 
 
-def _identity(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    name = found.service.name
+def _identity(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
+    name = checked.service.name
     if name:
         yield from check_name(name, "name")
-        if any(s.name == name and s.id != found.service.id for s in snapshot.services.values()):
+        if any(s.name == name and s.id != checked.service.id for s in snapshot.services.values()):
             yield error(f"service {name} already exists", "name", "another name, or docker service update")
-    image = str(nested(found.spec, *CONTAINER, "Image") or "")
+    image = str(nested(checked.spec, *CONTAINER, "Image") or "")
     image = image.partition("@")[0] or image
     problem = reference_error(image)
     if problem:
-        sentence = f'"{image}" is not a valid repository/tag: {problem}'
-        yield error(sentence, "image" if found.updating else "IMAGE", "lower case, such as nginx:1.27")
+        message = f'"{image}" is not a valid repository/tag: {problem}'
+        yield error(message, "image" if checked.updating else "IMAGE", "lower case, such as nginx:1.27")
 
 
-def next_free_port(wanted: int, protocol: str, ports: Sequence[PublishedAt]) -> int:
+def next_free_port(start: int, protocol: str, ports: Sequence[PublishedAt]) -> int:
     """The next port from ``wanted`` up that nobody publishes."""
     held = {p.port for p in ports if p.protocol == protocol}
-    return next((n for n in range(max(wanted, 1), 65536) if n not in held), 0)
+    return next((n for n in range(max(start, 1), 65536) if n not in held), 0)
 
 
-def _ports(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    flag = found.flag("publish")
-    others = [p for p in relations(snapshot).ports if not p.service_id or p.service_id != found.service.id]
+def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
+    flag = checked.flag("publish")
+    others = [p for p in relations(snapshot).ports if not p.service_id or p.service_id != checked.service.id]
     seen: set[tuple[int, str, str]] = set()
-    for port in found.service.ports:
+    for port in checked.service.ports:
         key = (port.published, port.protocol, port.mode)
         shown = f"{port.published}/{port.protocol}" if port.protocol != "tcp" else str(port.published)
         if not port.target:
             yield error("A published port needs the container's port.", flag, "8080:80")
-        if port.mode == "ingress" and found.service.endpoint_mode == "dnsrr":
-            sentence = "port published with ingress mode can't be used with dnsrr mode"
-            yield error(sentence, flag, f"published={port.published},target={port.target},mode=host")
+        if port.mode == "ingress" and checked.service.endpoint_mode == "dnsrr":
+            message = "port published with ingress mode can't be used with dnsrr mode"
+            yield error(message, flag, f"published={port.published},target={port.target},mode=host")
         if not port.published:
             continue
         if key in seen:
@@ -110,17 +110,17 @@ def _ports(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
             if (other.port, other.protocol) == (port.published, port.protocol):
                 free = next_free_port(other.port, other.protocol, others)
                 instead = f"{free} is free" if free else "another port"
-                yield from _rival(found.service, port.mode, shown, other, snapshot, flag, instead)
+                yield from _port_conflict(checked.service, port.mode, shown, other, snapshot, flag, instead)
 
 
 def taken_ports(spec: Spec, others: Mapping[str, Spec]) -> Iterator[Diagnostic]:
     """Errors in the ports of a new service beside other services, whose specs are by ID."""
-    found = (subject(other, id).service for id, other in others.items())
-    snapshot = Snapshot(services={service.id: service for service in found})
+    services = (subject(other, id).service for id, other in others.items())
+    snapshot = Snapshot(services={service.id: service for service in services})
     return (one for one in _ports(subject(spec), snapshot) if one.severity is Severity.ERROR)
 
 
-def _rival(
+def _port_conflict(
     service: Service, mode: str, shown: str, other: PublishedAt, snapshot: Snapshot, flag: str, instead: str
 ) -> Iterator[Diagnostic]:
     nodes = [snapshot.nodes[i].name for i in other.node_ids if i in snapshot.nodes]
@@ -131,14 +131,14 @@ def _rival(
         how = " in host mode" if other.mode == "host" else ""
         yield error(f"{shown} is published by {other.name}{how}", flag, instead)
     elif service.mode.is_global or len(nodes) + (service.replicas or 1) > len(snapshot.nodes):
-        sentence = f"Port {shown} is taken by {other.name} in host mode{where}: tasks would wait for a free node."
-        yield warning(sentence, flag, instead)
+        message = f"Port {shown} is taken by {other.name} in host mode{where}: tasks would wait for a free node."
+        yield warning(message, flag, instead)
 
 
-def _networks(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    flag, index = found.flag("network"), relations(snapshot)
+def _networks(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
+    flag, index = checked.flag("network"), relations(snapshot)
     usable = listing(sorted(n.name for n in snapshot.networks.values() if n.is_swarm and not n.ingress))
-    for attachment in found.service.networks:
+    for attachment in checked.service.networks:
         network = index.network(attachment.target)
         if network is None:
             if Kind.NETWORK in snapshot.listed and attachment.target not in snapshot.networks:
@@ -146,19 +146,19 @@ def _networks(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]
         elif network.ingress:
             yield error("Service cannot be explicitly attached to the ingress network", flag, "publish a port instead")
         elif not network.is_swarm and network.name not in ("host", "bridge", "none"):
-            sentence = (
+            message = (
                 f"The network {network.name} cannot be used with services. Only networks scoped to the swarm can be "
                 "used, such as those created with the overlay driver."
             )
-            yield error(sentence, flag, usable)
+            yield error(message, flag, usable)
         elif network.driver == "overlay":
-            yield from _addresses(found.service, network, snapshot, flag)
+            yield from _addresses(checked.service, network, snapshot, flag)
 
 
 def _addresses(service: Service, network: Network, snapshot: Snapshot, flag: str) -> Iterator[Diagnostic]:
     if not network.subnets:
-        sentence = f"{network.name} never got a subnet: tasks on it would stay in state New."
-        yield error(sentence, flag, "remove it and create it again with --subnet")
+        message = f"{network.name} never got a subnet: tasks on it would stay in state New."
+        yield error(message, flag, "remove it and create it again with --subnet")
         return
     free = relations(snapshot).addresses(network).free
     before = snapshot.services.get(service.id)
@@ -166,14 +166,14 @@ def _addresses(service: Service, network: Network, snapshot: Snapshot, flag: str
     # A new service has a virtual IP as well.
     needed = count + 1 if before is None else count - (before.replicas or 0)
     if free is not None and needed > free:
-        sentence = f"{network.name} has {plural(free, 'free address', 'free addresses')}, and {needed} are needed."
-        yield warning(f"{sentence} Tasks beyond that would wait.", flag, "a network with a larger subnet")
+        message = f"{network.name} has {plural(free, 'free address', 'free addresses')}, and {needed} are needed."
+        yield warning(f"{message} Tasks beyond that would wait.", flag, "a network with a larger subnet")
 
 
-def _mounts(found: CheckedService, snapshot: Snapshot, api_version: str) -> Iterator[Diagnostic]:
-    flag, several = found.flag("mount"), len(snapshot.nodes) > 1
+def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> Iterator[Diagnostic]:
+    flag, several = checked.flag("mount"), len(snapshot.nodes) > 1
     seen: set[str] = set()
-    for mount in nested(found.spec, *CONTAINER, "Mounts") or ():
+    for mount in nested(checked.spec, *CONTAINER, "Mounts") or ():
         kind, source, target = (str(mount.get(key, "")) for key in ("Type", "Source", "Target"))
         yield from check_versions(mount, api_version, flag)
         if nested(mount, "BindOptions", "CreateMountpoint"):
@@ -187,8 +187,8 @@ def _mounts(found: CheckedService, snapshot: Snapshot, api_version: str) -> Iter
         elif kind != "npipe" and not target.startswith(_ABSOLUTE):
             yield error(f"invalid mount target, must be an absolute path: {target}", flag, f"/{target.lstrip('./')}")
         if kind == "bind" and not source.startswith(_ABSOLUTE):
-            sentence = f"{source or 'An empty source'} is not an absolute path: no task would start."
-            yield error(sentence, flag, "the folder's whole path, such as /srv/data")
+            text = f"{source or 'An empty source'} is not an absolute path: no task would start."
+            yield error(text, flag, "the folder's whole path, such as /srv/data")
         elif kind == "bind" and several:
             yield note(f"{source} must exist on every node that runs a task.", flag)
         elif kind == "volume" and source and not _VOLUME.fullmatch(_TEMPLATE.sub("00", source)):
@@ -217,34 +217,34 @@ def _volume(mount: Spec, source: str, snapshot: Snapshot, flag: str) -> Iterator
         yield note(f"Each node has its own volume {source}: tasks on different nodes do not share data.", flag)
 
 
-def _log_driver(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    if found.service.log_driver not in ("", "none"):
-        yield from _missing_plugin("log", found.service.log_driver, snapshot, "log-driver")
+def _log_driver(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
+    if checked.service.log_driver not in ("", "none"):
+        yield from _missing_plugin("log", checked.service.log_driver, snapshot, "log-driver")
 
 
 def _missing_plugin(kind: str, driver: str, snapshot: Snapshot, flag: str) -> Iterator[Diagnostic]:
     have = {p.name.partition(":")[0] for n in snapshot.nodes.values() for p in n.plugins if p.type.lower() == kind}
     if have and driver.partition(":")[0] not in have:
-        sentence = f"No node has the {kind} driver {driver}: tasks would stay pending."
-        yield error(sentence, flag, listing(sorted(have), 8))
+        message = f"No node has the {kind} driver {driver}: tasks would stay pending."
+        yield error(message, flag, listing(sorted(have), 8))
 
 
-def _placement(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    flag, nodes = found.flag("constraint"), list(snapshot.nodes.values())
-    constraints = {text: parse_constraint(text) for text in found.service.constraints}
+def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
+    flag, nodes = checked.flag("constraint"), list(snapshot.nodes.values())
+    constraints = {text: parse_constraint(text) for text in checked.service.constraints}
     for text, constraint in constraints.items():
         if constraint is None or not constraint.key:
             yield error("constraint expected one operator from ==, !=", flag, "such as node.role==worker")
             continue
         key = constraint.key.lower()
         if key not in _CONSTRAINT_KEYS and not key.startswith(("node.labels.", "engine.labels.")):
-            sentence = f"No node can match {text}: nodes have no {constraint.key}."
-            yield error(sentence, flag, listing((*_CONSTRAINT_KEYS[:3], "node.labels.NAME")))
+            message = f"No node can match {text}: nodes have no {constraint.key}."
+            yield error(message, flag, listing((*_CONSTRAINT_KEYS[:3], "node.labels.NAME")))
         elif nodes and not any(satisfies(node, constraint) for node in nodes):
             yield warning(f"{text} matches none of {plural(len(nodes), 'node')}: tasks would stay pending.", flag)
     if not nodes or None in constraints.values():
         return
-    where = placement(found.service, snapshot)
+    where = placement(checked.service, snapshot)
     if not where.fitting:
         yield warning(f"No node can run a task now: {where.summary}.", flag if constraints else "")
 
@@ -252,9 +252,9 @@ def _placement(found: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic
 def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """``service create``."""
     try:
-        build = new_spec(request, context.around)
-    except BadCommand as wrong:
-        yield from map(as_diagnostic, wrong.errors)
+        build = new_spec(request, context.env)
+    except BadCommand as failure:
+        yield from map(as_diagnostic, failure.errors)
         return
     if build.networks:
         build.task["Networks"] = build.networks
@@ -262,7 +262,7 @@ def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) ->
         # Warnings begin with their flag.
         flag = text.partition(" ")[0]
         yield warning(text, flag.removeprefix("--") if flag.startswith("--") else "")
-    yield from _check_spec(subject(build.spec), snapshot, context.around.api_version)
+    yield from _check_spec(subject(build.spec), snapshot, context.env.api_version)
 
 
 def update(
@@ -274,19 +274,19 @@ def update(
         return
     service = find_service(snapshot, str(context.after.get("Name", "")))
     old, new = (
-        _check_spec(subject(spec, service.id if service else "", updating=True), snapshot, context.around.api_version)
+        _check_spec(subject(spec, service.id if service else "", updating=True), snapshot, context.env.api_version)
         for spec in (context.before, context.after)
     )
-    known = {finding.sentence for finding in old}
-    yield from (finding for finding in new if finding.sentence not in known)
+    existing = {finding.message for finding in old}
+    yield from (finding for finding in new if finding.message not in existing)
 
 
 def scale(request: ServiceScale, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """``service scale``."""
     for service in _services(request, snapshot):
         if service.mode not in (Mode.REPLICATED, Mode.REPLICATED_JOB):
-            sentence = f"{service.name} is {service.mode}: it runs one task on each node that its constraints allow."
-            yield error(sentence, "SERVICE", "change its constraints")
+            message = f"{service.name} is {service.mode}: it runs one task on each node that its constraints allow."
+            yield error(message, "SERVICE", "change its constraints")
     yield from update(request, snapshot, context)
 
 

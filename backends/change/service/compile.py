@@ -6,23 +6,23 @@ import asyncio
 import copy
 from typing import Any
 
+from backends.change.cli.environment import CommandEnvironment, newer
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.image_reference import with_digest, with_tag
-from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.service.parts import Build, SpecPart
 from backends.change.service.requests import ServiceCreate, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import Spec, assign, nested, sub
-from backends.change.steps import Recorder, awaited_id, filters, image_segments, named, query, segment
+from backends.change.steps import Recorder, awaited_id, filters, image_segments, name_segment, query, segment
 from backends.errors import ApiError, NotFound, TimedOut
 
 #: Seconds. A registry may take long, and one that does not answer must not hold up a change for ever.
-_REGISTRY_LIMIT = 30.0
+_REGISTRY_TIMEOUT = 30.0
 
 
-def new_spec(request: ServiceCreate, around: Surroundings) -> Build:
+def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
     """The spec as far as it is known without the engine. Raises ``BadCommand`` with all that is wrong."""
-    _need_image(request.image, "IMAGE")
+    _require_image(request.image, "IMAGE")
     container: Spec = {"Image": request.image, "Init": False, "DNSConfig": {}}
     if request.command:
         container["Args"] = list(request.command)
@@ -37,7 +37,7 @@ def new_spec(request: ServiceCreate, around: Surroundings) -> Build:
         "Mode": {"Replicated": {}},
         "EndpointSpec": {"Mode": "vip"},
     }
-    build = Build(spec, around)
+    build = Build(spec, env)
     _apply(build, ServiceCreate.flags, request.options)
     rollout = next((name for name in request.options if name.startswith(("update-", "rollback-"))), "")
     if rollout and not spec["Mode"].keys().isdisjoint(("ReplicatedJob", "GlobalJob")):
@@ -45,50 +45,50 @@ def new_spec(request: ServiceCreate, around: Surroundings) -> Build:
     return build
 
 
-def edited(before: Spec, options: OptionSet, around: Surroundings) -> Build:
+def updated_spec(before: Spec, options: OptionSet, env: CommandEnvironment) -> Build:
     """A copy of a spec with the flags of ``service update`` applied, as far as the engine need not be asked.
     What the flags do not name stays as it was, unknown fields and the order of lists included."""
-    build = Build(copy.deepcopy(before), around, updating=True)
+    build = Build(copy.deepcopy(before), env, updating=True)
     _apply(build, ServiceUpdate.flags, options)
     if options.flag("force"):
         build.task["ForceUpdate"] = int(build.task.get("ForceUpdate") or 0) + 1
     return build
 
 
-def _need_image(image: str, flag: str) -> None:
+def _require_image(image: str, flag: str) -> None:
     if not image.strip():
         raise refuse("An image is needed.", flag, "such as nginx:1.27")
 
 
 def _apply(build: Build, table: FlagTable, options: OptionSet) -> None:
-    given: dict[SpecPart, dict[str, list[Any]]] = {}
+    by_part: dict[SpecPart, dict[str, list[Any]]] = {}
     for name, values in options.parsed(table).items():
         if table[name].part is not None:
-            given.setdefault(table[name].part, {})[name] = values
+            by_part.setdefault(table[name].part, {})[name] = values
     errors: list[FlagError] = []
-    for part, own in given.items():
+    for part, flag_values in by_part.items():
         try:
-            (part.update if build.updating else part.create)(build, own)
-        except BadCommand as wrong:
-            errors += wrong.errors
+            (part.update if build.updating else part.create)(build, flag_values)
+        except BadCommand as failure:
+            errors += failure.errors
     if errors:
         raise BadCommand(*errors)
 
 
-async def create(request: ServiceCreate, recorder: Recorder, around: Surroundings) -> None:
+async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnvironment) -> None:
     """``service create``. Raises ``BadCommand`` and ``backends.errors``."""
-    build = new_spec(request, around)
+    build = new_spec(request, env)
     attached = await _attachments(build, recorder, "network")
     if attached:
         build.task["Networks"] = sorted(attached, key=_target)
-    await _add_references(build, recorder, around)
-    auth = await _auth(request.image, request.options, around)
-    await _settle_image(build, request.options, recorder, auth)
+    await _add_references(build, recorder, env)
+    auth = await _auth(request.image, request.options, env)
+    await _resolve_image(build, request.options, recorder, auth)
     recorder.write("POST", "/services/create", build.spec, _headers(auth))
     recorder.warnings += build.warnings
 
 
-async def update(request: ServiceUpdate, recorder: Recorder, around: Surroundings) -> None:
+async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
     """``service update``. Raises ``BadCommand`` and ``backends.errors``."""
     service = await _service(request.name, recorder)
     options = request.options
@@ -97,27 +97,27 @@ async def update(request: ServiceUpdate, recorder: Recorder, around: Surrounding
         if set(options) - {"rollback", "detach", "quiet"}:
             raise refuse("other flags may not be combined with --rollback", "rollback", "leave the others out")
         params["rollback"] = "previous"
-    build = edited(service.get("Spec") or {}, options, around)
+    build = updated_spec(service.get("Spec") or {}, options, env)
     if build.networks or build.networks_removed:
         await _change_networks(build, recorder)
-    await _add_references(build, recorder, around)
-    auth = await _auth(str(build.container.get("Image", "")), options, around)
+    await _add_references(build, recorder, env)
+    auth = await _auth(str(build.container.get("Image", "")), options, env)
     if "image" in options:
-        _need_image(options.text("image"), "image")
-        await _settle_image(build, options, recorder, auth)
+        _require_image(options.text("image"), "image")
+        await _resolve_image(build, options, recorder, auth)
     if not auth:
         params["registryAuthFrom"] = "spec"
     recorder.warnings += build.warnings
     _replace(service, build.spec, recorder, params, auth)
 
 
-async def rollback(request: ServiceRollback, recorder: Recorder, around: Surroundings) -> None:
+async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnvironment) -> None:
     """``service rollback``: the engine puts the previous spec in place of the one that is sent."""
     service = await _service(request.name, recorder)
     _replace(service, copy.deepcopy(service.get("Spec") or {}), recorder, {"rollback": "previous"})
 
 
-async def scale(request: ServiceScale, recorder: Recorder, around: Surroundings) -> None:
+async def scale(request: ServiceScale, recorder: Recorder, env: CommandEnvironment) -> None:
     """``service scale``, one service after the other."""
     for name, count in request.replicas:
         service = await _service(name, recorder)
@@ -128,13 +128,13 @@ async def scale(request: ServiceScale, recorder: Recorder, around: Surroundings)
         elif isinstance(mode.get("ReplicatedJob"), dict):
             mode["ReplicatedJob"]["TotalCompletions"] = count
         else:
-            sentence = f"{name}: scale can only be used with replicated or replicated-job mode"
-            raise refuse(sentence, "SERVICE", "a global service runs one task on each node that its constraints allow")
+            message = f"{name}: scale can only be used with replicated or replicated-job mode"
+            raise refuse(message, "SERVICE", "a global service runs one task on each node that its constraints allow")
         _replace(service, spec, recorder)
 
 
 async def _service(name: str, recorder: Recorder) -> Spec:
-    return await recorder.get(f"/services/{named('service', name)}{query(insertDefaults='false')}")
+    return await recorder.get(f"/services/{name_segment('service', name)}{query(insertDefaults='false')}")
 
 
 def _replace(
@@ -156,10 +156,10 @@ async def _network_id(name: str, recorder: Recorder, flag: str) -> str:
     if not name:
         raise refuse("invalid network name or ID: value is empty", flag, "the name of a network")
     try:
-        found = await recorder.get(f"/networks/{segment(name)}{query(scope='swarm')}")
+        network = await recorder.get(f"/networks/{segment(name)}{query(scope='swarm')}")
     except NotFound as error:
         raise refuse(error.original, flag, "the name of a network of the swarm") from error
-    return str(found.get("Id", ""))
+    return str(network.get("Id", ""))
 
 
 async def _attachments(build: Build, recorder: Recorder, flag: str) -> list[Spec]:
@@ -172,62 +172,62 @@ async def _change_networks(build: Build, recorder: Recorder) -> None:
     where they move."""
     before = build.task.get("Networks") or build.spec.get("Networks") or []
     build.spec.pop("Networks", None)
-    gone = [await _network_id(name, recorder, "network-rm") for name in build.networks_removed]
-    kept = [attachment for attachment in before if attachment.get("Target") not in gone]
+    removed_ids = [await _network_id(name, recorder, "network-rm") for name in build.networks_removed]
+    kept = [attachment for attachment in before if attachment.get("Target") not in removed_ids]
     for new, attachment in zip(build.networks, await _attachments(build, recorder, "network-add"), strict=True):
         if any(_target(other) == attachment["Target"] for other in kept):
-            sentence = f"service is already attached to network {new['Target']}"
-            raise refuse(sentence, "network-add", "leave it out")
+            message = f"service is already attached to network {new['Target']}"
+            raise refuse(message, "network-add", "leave it out")
         kept.append(attachment)
     assign(build.task, "Networks", sorted(kept, key=_target))
 
 
-async def _add_references(build: Build, recorder: Recorder, around: Surroundings) -> None:
+async def _add_references(build: Build, recorder: Recorder, env: CommandEnvironment) -> None:
     """Adds secrets and configs with their IDs, and the ID of a credential spec's config."""
-    for what, pending in build.references.items():
-        found = await _references(pending, what, recorder, around)
-        if found:
-            key = f"{what.capitalize()}s"
-            build.container[key] = [*(build.container.get(key) or ()), *found]
+    for kind, pending in build.references.items():
+        resolved = await _references(pending, kind, recorder, env)
+        if resolved:
+            key = f"{kind.capitalize()}s"
+            build.container[key] = [*(build.container.get(key) or ()), *resolved]
     credential = nested(build.container, "Privileges", "CredentialSpec")
     if isinstance(credential, dict) and credential.get("Config") and build.references["config"]:
         ids = {config.get("ConfigName"): config.get("ConfigID") for config in build.container.get("Configs") or ()}
         credential["Config"] = ids.get(credential["Config"], credential["Config"])
 
 
-async def _references(pending: list[Spec], what: str, recorder: Recorder, around: Surroundings) -> list[Spec]:
-    name_key, id_key = f"{what.capitalize()}Name", f"{what.capitalize()}ID"
+async def _references(pending: list[Spec], kind: str, recorder: Recorder, env: CommandEnvironment) -> list[Spec]:
+    name_key, id_key = f"{kind.capitalize()}Name", f"{kind.capitalize()}ID"
     # A credential spec's config counts once, however often it is meant.
     runtime = {ref[name_key]: ref for ref in pending if "Runtime" in ref}
-    wanted = [*(ref for ref in pending if "Runtime" not in ref), *runtime.values()]
-    if not wanted:
+    refs = [*(ref for ref in pending if "Runtime" not in ref), *runtime.values()]
+    if not refs:
         return []
-    names = [ref[name_key] for ref in wanted]
-    listed = await recorder.list(f"/{what}s{query(filters=filters(name=names))}")
-    ids = {name: awaited_id(noun, name) for noun, name in around.coming if noun == what}
+    names = [ref[name_key] for ref in refs]
+    listed = await recorder.list(f"/{kind}s{query(filters=filters(name=names))}")
+    ids = {name: awaited_id(noun, name) for noun, name in env.pending if noun == kind}
     ids |= {nested(entry, "Spec", "Name"): nested(entry, "ID") for entry in listed}
-    for name, ref in zip(names, wanted, strict=True):
+    for name, ref in zip(names, refs, strict=True):
         if name not in ids:
-            flag = "credential-spec" if name in runtime else what
-            raise refuse(f"{what} not found: {name}", flag, f"create it with docker {what} create")
+            flag = "credential-spec" if name in runtime else kind
+            raise refuse(f"{kind} not found: {name}", flag, f"create it with docker {kind} create")
         # The ID stands before the name, as the CLI writes them.
         del ref[name_key]
         ref |= {id_key: ids[name], name_key: name}
-    return wanted
+    return refs
 
 
 # Image
 
 
-async def _auth(image: str, options: OptionSet, around: Surroundings) -> str:
-    return await asyncio.to_thread(around.credentials, image) if options.flag("with-registry-auth") else ""
+async def _auth(image: str, options: OptionSet, env: CommandEnvironment) -> str:
+    return await asyncio.to_thread(env.credentials, image) if options.flag("with-registry-auth") else ""
 
 
 def _headers(auth: str) -> dict[str, str] | None:
     return {"X-Registry-Auth": auth} if auth else None
 
 
-async def _settle_image(build: Build, options: OptionSet, recorder: Recorder, auth: str) -> None:
+async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, auth: str) -> None:
     """Puts the image's tag, digest and platforms into the spec. Where the registry does not answer, the digest is
     missing and a warning says so."""
     image = build.container["Image"] = with_tag(str(build.container.get("Image", "")))
@@ -236,25 +236,25 @@ async def _settle_image(build: Build, options: OptionSet, recorder: Recorder, au
         return
     path = f"/distribution/{image_segments(image)}/json"
     try:
-        found = await recorder.get(path, _headers(auth), _REGISTRY_LIMIT)
+        distribution = await recorder.get(path, _headers(auth), _REGISTRY_TIMEOUT)
     except (ApiError, TimedOut):
         build.warnings.append(
             f"image {image} could not be accessed on a registry to record its digest. Each node will access {image} "
             "independently, possibly leading to different nodes running different versions of the image."
         )
         return
-    digest = nested(found, "Descriptor", "digest")
+    digest = nested(distribution, "Descriptor", "digest")
     if digest:
         build.container["Image"] = with_digest(image, str(digest))
-    platforms = [_platform(platform) for platform in found.get("Platforms") or ()]
+    platforms = [_platform(platform) for platform in distribution.get("Platforms") or ()]
     if platforms:
         sub(build.task, "Placement")["Platforms"] = platforms
 
 
 def _platform(platform: Spec) -> Spec:
     """Without the variant; of ARM without the architecture too, since nodes name it otherwise."""
-    found: Spec = {}
+    result: Spec = {}
     architecture = str(platform.get("architecture", ""))
-    assign(found, "Architecture", "" if architecture.lower() == "arm" else architecture)
-    assign(found, "OS", platform.get("os"))
-    return found
+    assign(result, "Architecture", "" if architecture.lower() == "arm" else architecture)
+    assign(result, "OS", platform.get("os"))
+    return result

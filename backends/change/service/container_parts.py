@@ -9,7 +9,7 @@ from backends.change.cli import numbers
 from backends.change.cli.check_values import capability
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.value_types import CREDENTIAL, ULIMIT
-from backends.change.service.parts import CONTAINER, Build, FlagTexts, Given, last, same
+from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, last, same_members
 from backends.change.spec import Spec, assign, nested, sub
 
 #: ``ALL`` stands for every capability; ``RESET`` empties the list it is given to (``update`` only).
@@ -19,24 +19,24 @@ _ALL, _RESET = "ALL", "RESET"
 class EnvPart:
     """``--env`` and ``--env-file``; a name alone takes its value from our environment."""
 
-    def create(self, build: Build, given: Given) -> None:
+    def create(self, build: Build, flag_values: FlagValues) -> None:
         """Files first, then flags; a later one of the same name takes the earlier one's value away."""
         variables: list[str] = []
-        for path in given.get("env-file", ()):
-            variables += env_file(build.around.text(path, "env-file"), path, build.around.environ)
+        for path in flag_values.get("env-file", ()):
+            variables += env_file(build.env.text(path, "env-file"), path, build.env.environ)
         kept: list[str] = []
-        for variable in [*variables, *resolved(given.get("env", ()), build.around.environ)]:
+        for variable in [*variables, *resolve_env(flag_values.get("env", ()), build.env.environ)]:
             name = _name(variable)
             kept = [v for v in kept if v == variable or not v.startswith(f"{name}=")]
             kept.append(variable)
         assign(build.container, "Env", kept)
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Takes out by name; adds or replaces in place."""
-        gone = given.get("env-rm", ())
-        variables = [v for v in build.container.get("Env") or () if _name(v) not in gone]
-        if "env-add" in given:
-            variables += resolved(given["env-add"], build.around.environ)
+        removed = flag_values.get("env-rm", ())
+        variables = [v for v in build.container.get("Env") or () if _name(v) not in removed]
+        if "env-add" in flag_values:
+            variables += resolve_env(flag_values["env-add"], build.env.environ)
             variables = list({_name(v): v for v in variables}.values())
         assign(build.container, "Env", variables)
 
@@ -48,14 +48,14 @@ def _name(variable: str) -> str:
     return variable.partition("=")[0]
 
 
-def resolved(texts: Iterable[str], environ: Mapping[str, str]) -> list[str]:
+def resolve_env(texts: Iterable[str], environ: Mapping[str, str]) -> list[str]:
     """Variables with their values; a name alone takes the one of our environment."""
     return [f"{text}={environ[text]}" if "=" not in text and text in environ else text for text in texts]
 
 
 def env_file(text: str, path: str, environ: Mapping[str, str], flag: str = "env-file") -> list[str]:
     """Variables of an env file (docker/cli ``pkg/kvfile``). Raises ``BadCommand``."""
-    found: list[str] = []
+    variables: list[str] = []
     for line in text.split("\n"):
         line = line.removesuffix("\r").lstrip()
         if not line or line.startswith("#"):
@@ -66,10 +66,10 @@ def env_file(text: str, path: str, environ: Mapping[str, str], flag: str = "env-
         if " " in name or "\t" in name:
             raise refuse(f"invalid env file ({path}): variable '{name}' contains whitespaces", flag)
         if assigned:
-            found.append(line)
+            variables.append(line)
         elif line in environ:
-            found.append(f"{line}={environ[line]}")
-    return found
+            variables.append(f"{line}={environ[line]}")
+    return variables
 
 
 ENV = EnvPart()
@@ -87,20 +87,22 @@ class HealthPart:
         "health-retries": "Retries",
     }
 
-    def create(self, build: Build, given: Given) -> None:
+    def create(self, build: Build, flag_values: FlagValues) -> None:
         """Writes ``Healthcheck`` where anything of it is set; an empty command and no retries mean the image's."""
-        inherited = [flag for flag in ("health-cmd", "health-retries") if not last(given, flag)]
-        self._write(build, given, [flag for flag in self._fields if flag in given and flag not in inherited])
+        inherited = [flag for flag in ("health-cmd", "health-retries") if not last(flag_values, flag)]
+        self._write(
+            build, flag_values, [flag for flag in self._fields if flag in flag_values and flag not in inherited]
+        )
 
-    def update(self, build: Build, given: Given) -> None:
-        if "health-start-interval" in given:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
+        if "health-start-interval" in flag_values:
             build.warnings.append("--health-start-interval has no effect: docker service update ignores it.")
-        flags = [flag for flag in self._fields if flag in given and flag != "health-start-interval"]
-        if flags or "no-healthcheck" in given:
-            self._write(build, given, flags)
+        flags = [flag for flag in self._fields if flag in flag_values and flag != "health-start-interval"]
+        if flags or "no-healthcheck" in flag_values:
+            self._write(build, flag_values, flags)
 
-    def _write(self, build: Build, given: Given, flags: Sequence[str]) -> None:
-        if last(given, "no-healthcheck"):
+    def _write(self, build: Build, flag_values: FlagValues, flags: Sequence[str]) -> None:
+        if last(flag_values, "no-healthcheck"):
             if flags:
                 raise refuse("--no-healthcheck conflicts with --health-* options", "no-healthcheck", "one or the other")
             build.container["Healthcheck"] = {"Test": ["NONE"]}
@@ -109,7 +111,7 @@ class HealthPart:
             if (check.get("Test") or [""])[0] == "NONE":
                 check.pop("Test")
             for flag in flags:
-                value = given[flag][-1]
+                value = flag_values[flag][-1]
                 assign(check, self._fields[flag], ["CMD-SHELL", value] if value and flag == "health-cmd" else value)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
@@ -121,12 +123,12 @@ class HealthPart:
         if test[:1] == ["NONE"]:
             return {"no-healthcheck": ("true",)}
         join = quoting.join if test[:1] == ["CMD"] else " ".join
-        found = {"health-cmd": (join(test[1:]),)} if test else {}
+        texts = {"health-cmd": (join(test[1:]),)} if test else {}
         for flag, field in self._fields.items():
             if flag != "health-cmd" and check.get(field):
                 show = str if flag == "health-retries" else numbers.show_duration
-                found[flag] = (show(check[field]),)
-        return found
+                texts[flag] = (show(check[field]),)
+        return texts
 
 
 HEALTH = HealthPart()
@@ -135,9 +137,9 @@ HEALTH = HealthPart()
 class CredentialPart:
     """``--credential-spec``; ``config://NAME`` also adds that config, whose ID is looked up later."""
 
-    def create(self, build: Build, given: Given) -> None:
+    def create(self, build: Build, flag_values: FlagValues) -> None:
         """Replaces it; an empty value takes it out. Configs that only an older one needed go too."""
-        credential = dict(given["credential-spec"][-1])
+        credential = dict(flag_values["credential-spec"][-1])
         configs = build.container.get("Configs") or ()
         kept = [c for c in configs if c.get("Runtime") is None or c.get("ConfigName") == credential.get("Config")]
         assign(build.container, "Configs", kept)
@@ -172,19 +174,19 @@ CREDENTIALS = CredentialPart()
 class HostPart:
     """``--host``: entries of ``/etc/hosts``; ``ADDRESS NAME [ALIAS…]`` in the spec."""
 
-    def create(self, build: Build, given: Given) -> None:
-        build.container["Hosts"] = _entries(given["host"])
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        build.container["Hosts"] = _entries(flag_values["host"])
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Takes names out of the entries, with an address only of those that have it; adds at the end."""
-        gone = [text.partition(":") for text in given.get("host-rm", ())]
+        removed = [text.partition(":") for text in flag_values.get("host-rm", ())]
         kept: list[str] = []
         for line in build.container.get("Hosts") or ():
             address, *names = line.split()
-            names = [n for n in names if not any(n == name and ip in ("", address) for name, _, ip in gone)]
+            names = [n for n in names if not any(n == name and ip in ("", address) for name, _, ip in removed)]
             if names:
                 kept.append(" ".join((address, *names)))
-        assign(build.container, "Hosts", list(dict.fromkeys(kept + _entries(given.get("host-add", ())))))
+        assign(build.container, "Hosts", list(dict.fromkeys(kept + _entries(flag_values.get("host-add", ())))))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         """An entry with aliases becomes several flags."""
@@ -202,14 +204,14 @@ HOSTS = HostPart()
 class UlimitPart:
     """``--ulimit``, sorted by name."""
 
-    def create(self, build: Build, given: Given) -> None:
-        assign(build.container, "Ulimits", _by_name(given["ulimit"]))
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        assign(build.container, "Ulimits", _by_name(flag_values["ulimit"]))
 
-    def update(self, build: Build, given: Given) -> None:
-        gone = [text.partition("=")[0] for text in given.get("ulimit-rm", ())]
+    def update(self, build: Build, flag_values: FlagValues) -> None:
+        removed = [text.partition("=")[0] for text in flag_values.get("ulimit-rm", ())]
         before = build.container.get("Ulimits") or []
-        after = _by_name([*(u for u in before if u.get("Name", "") not in gone), *given.get("ulimit-add", ())])
-        if not same(before, after):
+        after = _by_name([*(u for u in before if u.get("Name", "") not in removed), *flag_values.get("ulimit-add", ())])
+        if not same_members(before, after):
             assign(build.container, "Ulimits", after)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
@@ -229,19 +231,19 @@ class CapabilityPart:
 
     _fields: Mapping[str, str] = {"cap-add": "CapabilityAdd", "cap-drop": "CapabilityDrop"}
 
-    def create(self, build: Build, given: Given) -> None:
+    def create(self, build: Build, flag_values: FlagValues) -> None:
         """Writes both lists, sorted; ``ALL`` stands alone."""
-        add, drop = ({capability(text) for text in given.get(flag, ())} for flag in self._fields)
+        add, drop = ({capability(text) for text in flag_values.get(flag, ())} for flag in self._fields)
         add = {_ALL} if _ALL in add else add
         drop = {_ALL} if _ALL in drop else drop
         assign(build.container, "CapabilityAdd", sorted(add - {_RESET}))
         assign(build.container, "CapabilityDrop", sorted(drop - add - {_RESET}))
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Three states: adding one that is dropped only takes it from there, and the other way round."""
         before = [build.container.get(field) or () for field in self._fields.values()]
         add, drop = ({capability(text) for text in texts} for texts in before)
-        to_add, to_drop = ({capability(text) for text in given.get(flag, ())} for flag in self._fields)
+        to_add, to_drop = ({capability(text) for text in flag_values.get(flag, ())} for flag in self._fields)
         add, drop = (set() if _RESET in to_add else add), (set() if _RESET in to_drop else drop)
         to_add, to_drop = to_add - {_RESET}, to_drop - {_RESET}
         for name in to_drop - to_add:
@@ -250,7 +252,7 @@ class CapabilityPart:
             (drop.discard if name in drop else add.add)(name)
         for field, names, texts in zip(self._fields.values(), (add, drop), before, strict=True):
             after = [_ALL] if _ALL in names else sorted(names)
-            if not same(texts, after):
+            if not same_members(texts, after):
                 assign(build.container, field, after)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:

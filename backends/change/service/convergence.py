@@ -18,7 +18,7 @@ from backends.state.service_health import (
     SHORT_RUN,
     completed_tasks,
     exit_loop,
-    restarts_at_once,
+    restarts_immediately,
     rollback_left_open,
     slots_of,
     wanted_tasks,
@@ -26,7 +26,7 @@ from backends.state.service_health import (
 from backends.state.wording import duration, listing, plural
 
 
-class Progress(StrEnum):
+class ConvergenceState(StrEnum):
     """State of a change."""
 
     WORKING = "working"
@@ -47,7 +47,7 @@ class Progress(StrEnum):
     @property
     def ended(self) -> bool:
         """True unless the change is still under way."""
-        return self is not Progress.WORKING
+        return self is not ConvergenceState.WORKING
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,8 +76,8 @@ class Watch:
 class Convergence:
     """Progress of a change, with what it waits for."""
 
-    progress: Progress
-    sentence: str
+    progress: ConvergenceState
+    message: str
     running: int = 0
     wanted: int = 0
     failures: tuple[str, ...] = ()
@@ -99,7 +99,7 @@ class Convergence:
 _Facts = tuple[int, int, tuple[str, ...], str]
 
 
-def judge(
+def evaluate_convergence(
     watch: Watch, snapshot: Snapshot, *, elapsed: float = 0.0, steady: float = 0.0, seen: float | None = None
 ) -> Convergence:
     """Judges a change in a snapshot. All times are seconds: ``elapsed`` since it was sent, ``steady`` since all tasks
@@ -107,88 +107,91 @@ def judge(
     The snapshot is taken at its word: ``ChangeWatcher`` holds back a result that rests on old listings."""
     service = snapshot.services.get(watch.service_id)
     if service is None:
-        return Convergence(Progress.GONE, "The service is gone.")
+        return Convergence(ConvergenceState.GONE, "The service is gone.")
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if t.iteration == service.iteration]
     if service.version <= watch.version:
-        before = (0, _wanted(service, snapshot), (), _waiting(service, tasks, watch))
-        return Convergence(Progress.WORKING, f"Waiting for {service.name} to change.", *before)
+        before = (0, _desired_tasks(service, snapshot), (), _waiting(service, tasks, watch))
+        return Convergence(ConvergenceState.WORKING, f"Waiting for {service.name} to change.", *before)
     elapsed = elapsed if seen is None else seen
-    ours, replaces = _rollout(service, watch), watch.replaces
+    rollout, replaces = _rollout(service, watch), watch.replaces
     own = [t for t in tasks if t.id not in watch.old_tasks]
     # Swarm also calls a rollout complete that went on over failures, or tolerated some.
-    ended = [t for t in own if t.failed or (t.state == "complete" and restarts_at_once(service))]
-    if ours == "rollback_completed" and watch.rolling_back and ended:
-        ours = "completed"
+    ended = [t for t in own if t.failed or (t.state == "complete" and restarts_immediately(service))]
+    if rollout == "rollback_completed" and watch.rolling_back and ended:
+        rollout = "completed"
     # Without a rollout there was nothing to replace.
-    watch = replace(watch, replaces=watch.replaces and (ours is not None or elapsed < _LEAD))
+    watch = replace(watch, replaces=watch.replaces and (rollout is not None or elapsed < _ROLLOUT_GRACE))
     fresh = [t for t in tasks if _is_new(t, watch)]
     # Swarm leaves tasks alone that match the spec already, and those of a global service on a paused node.
     paused = {n.id for n in snapshot.nodes.values() if n.availability == "pause" and service.mode is Mode.GLOBAL}
     live = [t for t in tasks if t.state == "running" and t.desired_state == "running"]
-    running = sum(1 for t in live if _is_new(t, watch) or ours == "completed" or t.node_id in paused)
+    running = sum(1 for t in live if _is_new(t, watch) or rollout == "completed" or t.node_id in paused)
     if not watch.replaces and not _tasks_known(service, snapshot) and service.has_counts:
         running = service.running
-    wanted = _wanted(service, snapshot)
+    desired = _desired_tasks(service, snapshot)
     # Earlier failures belong to an earlier spec, unless they are all that is left of the service.
     alive = any(not t.is_over for t in tasks)
     relevant = [t for t in fresh if not (alive and t.is_over and t.id in watch.old_tasks)]
     completed = [t for t in completed_tasks(service, tasks, snapshot.nodes) if _is_new(t, watch)]
-    done = 0 if service.is_job else max(0, min(len(completed), wanted - running))
-    facts = (running + done, wanted, _failures(relevant), _waiting(service, tasks, watch))
-    if not wanted and service.mode is Mode.GLOBAL_JOB and not placement(service, snapshot).fitting:
+    done = 0 if service.is_job else max(0, min(len(completed), desired - running))
+    facts = (running + done, desired, _failures(relevant), _waiting(service, tasks, watch))
+    if not desired and service.mode is Mode.GLOBAL_JOB and not placement(service, snapshot).fitting:
         return _without_tasks(service, facts, elapsed)
     if service.is_job:
         return _job(service, fresh, facts)
-    known = _tasks_known(service, snapshot)
-    if watch.rolling_back and known and rollback_left_open(service, tasks, snapshot.nodes):
-        ours = None
+    tasks_known = _tasks_known(service, snapshot)
+    if watch.rolling_back and tasks_known and rollback_left_open(service, tasks, snapshot.nodes):
+        rollout = None
         watch = replace(watch, started_before=None)
-    if not wanted and service.mode is Mode.GLOBAL and ours is None and not _leaving(tasks, snapshot):
+    if not desired and service.mode is Mode.GLOBAL and rollout is None and not _has_stopping_tasks(tasks, snapshot):
         return _without_tasks(service, facts, elapsed)
-    if done and (standing := _one_shot(service, ours, fresh, facts, done, elapsed)) is not None:
-        return standing
-    if ours in _ROLLOUT_WORDS:
-        standing = _under_way(ours, service, watch, facts)
-        stopped = standing.progress in (Progress.PAUSED, Progress.ROLLED_BACK) and not standing.failures
-        if stopped and restarts_at_once(service) and any(t.state == "complete" for t in own):
+    if done and (result := _one_shot(service, rollout, fresh, facts, done, elapsed)) is not None:
+        return result
+    if rollout in _ROLLOUT_LABELS:
+        result = _evaluate_rollout(rollout, service, watch, facts)
+        stopped = result.progress in (ConvergenceState.PAUSED, ConvergenceState.ROLLED_BACK) and not result.failures
+        if stopped and restarts_immediately(service) and any(t.state == "complete" for t in own):
             # An engine may report an unhealthy task as complete, if its program exits with 0 on the stop signal.
             checked = service.healthcheck is not None and service.healthcheck.test[:1] != ("NONE",)
             reason = _EXITED_OR_UNHEALTHY if checked else _EXITED
-            standing = _under_way(ours, service, watch, (facts[0], wanted, (reason,), facts[3]))
-            return replace(standing, hint=f"{_CHECK_HEALTH * checked}{EXIT_LOOP_FIX}")
-        return standing
+            result = _evaluate_rollout(rollout, service, watch, (facts[0], desired, (reason,), facts[3]))
+            return replace(result, hint=f"{_CHECK_HEALTH * checked}{EXIT_LOOP_FIX}")
+        return result
     now = max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
     slots = slots_of(own, snapshot.nodes, now)
     if (loop := exit_loop(service, slots, snapshot.nodes, now, max(SHORT_RUN, _monitor(service)))) is not None:
-        sentence = f"{service.name} does not stay up: {loop.reason}."
-        return Convergence(Progress.FAILED, sentence, *facts, hint=EXIT_LOOP_FIX)
-    if watch.replaces and ours is None and watch.started_before is not None:
+        message = f"{service.name} does not stay up: {loop.reason}."
+        return Convergence(ConvergenceState.FAILED, message, *facts, hint=EXIT_LOOP_FIX)
+    if watch.replaces and rollout is None and watch.started_before is not None:
         return Convergence(
-            Progress.WORKING, f"Waiting for {service.name} to start updating.", *facts, wait=_LEAD - elapsed
+            ConvergenceState.WORKING,
+            f"Waiting for {service.name} to start updating.",
+            *facts,
+            wait=_ROLLOUT_GRACE - elapsed,
         )
     # The swarm itself has watched the tasks of a rollout that completed without failures.
-    left = 0.0 if ours == "completed" and not ended else _monitor(service) - steady
+    remaining = 0.0 if rollout == "completed" and not ended else _monitor(service) - steady
     if not watch.written and not any(t.failed for t in tasks):
-        left = min(left, _MONITOR - steady)  # nothing suggests that it needs its whole monitor period
-    tried = sum(t.failed for t in relevant)
-    standing = _counted(service, facts, left, tried, alive, _leaving(tasks, snapshot))
+        remaining = min(remaining, _MONITOR - steady)  # nothing suggests that it needs its whole monitor period
+    failed = sum(t.failed for t in relevant)
+    result = _evaluate_counts(service, facts, remaining, failed, alive, _has_stopping_tasks(tasks, snapshot))
     kept = [snapshot.node_name(t.node_id) for t in live if t.node_id in paused and replaces and t.id in watch.old_tasks]
     note = f"{service.name} keeps its old task on paused {listing(sorted(kept))}" if kept else ""
-    if not note and ours == "completed" and tried and standing.failures:
-        note = f"{plural(tried, 'new task')} of {service.name} failed first: {standing.failures[0]}"
-    return replace(standing, completed=done, note=note)
+    if not note and rollout == "completed" and failed and result.failures:
+        note = f"{plural(failed, 'new task')} of {service.name} failed first: {result.failures[0]}"
+    return replace(result, completed=done, note=note)
 
 
 #: A rollout is marked in the service within this many seconds; later there was nothing to replace.
-_LEAD = 3.0
+_ROLLOUT_GRACE = 3.0
 #: Swarm's default monitor period in seconds.
 _MONITOR = 5.0
 #: Failed tasks, without one that runs, after which a change counts as failed.
-_HOPELESS = 3
+_MAX_FAILED_TASKS = 3
 _EXITED = "A new task exited with 0 soon after its start."
 _EXITED_OR_UNHEALTHY = "A new task failed its health check, or exited with 0 soon after its start."
 _CHECK_HEALTH = "Try the health command in a container of the image. "
-_ROLLOUT_WORDS = {
+_ROLLOUT_LABELS = {
     "updating": "updating",
     "paused": "update",
     "rollback_started": "rolling back",
@@ -197,28 +200,32 @@ _ROLLOUT_WORDS = {
 }
 
 
-def _under_way(state: str, service: Service, watch: Watch, facts: _Facts) -> Convergence:
-    running, wanted, failures, _ = facts
-    word = _ROLLOUT_WORDS[state]
+def _evaluate_rollout(state: str, service: Service, watch: Watch, facts: _Facts) -> Convergence:
+    running, desired, failures, _ = facts
+    label = _ROLLOUT_LABELS[state]
     if state == "rollback_completed" and not watch.rolling_back:
-        sentence = _because(f"{service.name} was rolled back: the change failed.", service, failures)
-        return Convergence(Progress.ROLLED_BACK, sentence, *facts)
+        message = _with_reason(f"{service.name} was rolled back: the change failed.", service, failures)
+        return Convergence(ConvergenceState.ROLLED_BACK, message, *facts)
     if state in ("paused", "rollback_paused"):
-        sentence = _because(f"The {word} of {service.name} paused.", service, failures)
+        message = _with_reason(f"The {label} of {service.name} paused.", service, failures)
         # The swarm drops the previous spec when it rolls back by itself, and a second rollback would undo the first.
         hint = "Fix the cause; docker service update --force then continues." if state == "rollback_paused" else ""
-        return replace(Convergence(Progress.PAUSED, sentence, *facts), hint=hint)
+        return replace(Convergence(ConvergenceState.PAUSED, message, *facts), hint=hint)
     if state == "rollback_completed":
-        return Convergence(Progress.CONVERGED, f"{service.name} is rolled back.", *facts)
-    return Convergence(Progress.WORKING, f"{service.name} is {word}: {running} of {wanted} tasks replaced.", *facts)
+        return Convergence(ConvergenceState.CONVERGED, f"{service.name} is rolled back.", *facts)
+    return Convergence(
+        ConvergenceState.WORKING, f"{service.name} is {label}: {running} of {desired} tasks replaced.", *facts
+    )
 
 
 def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergence:
     """Judges a global service or job that no node can run."""
     note = f"no node can run {service.name}"
-    if elapsed < _LEAD:  # a node that was changed a moment ago may not be known yet
-        return Convergence(Progress.WORKING, f"Waiting for a node that can run {service.name}.", wait=_LEAD - elapsed)
-    return Convergence(Progress.CONVERGED, f"No node can run {service.name}.", *facts, note=note)
+    if elapsed < _ROLLOUT_GRACE:  # a node that was changed a moment ago may not be known yet
+        return Convergence(
+            ConvergenceState.WORKING, f"Waiting for a node that can run {service.name}.", wait=_ROLLOUT_GRACE - elapsed
+        )
+    return Convergence(ConvergenceState.CONVERGED, f"No node can run {service.name}.", *facts, note=note)
 
 
 def _one_shot(
@@ -227,24 +234,26 @@ def _one_shot(
     """Judges a service of which ``done`` replicas have completed; ``None`` where the usual rules apply.
 
     Swarm takes any task that ends during a rollout for a failure, and pauses."""
-    count, wanted, failures, _ = facts
-    if done == wanted and rollout in (None, "updating", "paused", "completed"):
+    count, desired, failures, _ = facts
+    if done == desired and rollout in (None, "updating", "paused", "completed"):
         if rollout == "updating" and service.update_config and service.update_config.failure_action == "rollback":
             return None  # the rollback is about to start
-        if rollout is None and elapsed < _LEAD and service.previous_image:
+        if rollout is None and elapsed < _ROLLOUT_GRACE and service.previous_image:
             # A rollout may be about to run them again.
-            return Convergence(Progress.WORKING, f"{done} of {wanted} completed.", *facts, wait=_LEAD - elapsed)
-        sentence = f"{service.name} completed: {plural(done, 'task')}."
-        return Convergence(Progress.CONVERGED, sentence, *facts, completed=done)
+            return Convergence(
+                ConvergenceState.WORKING, f"{done} of {desired} completed.", *facts, wait=_ROLLOUT_GRACE - elapsed
+            )
+        message = f"{service.name} completed: {plural(done, 'task')}."
+        return Convergence(ConvergenceState.CONVERGED, message, *facts, completed=done)
     if rollout != "paused" or failures:
         return None
-    if any(not t.is_over for t in tasks) and (count == wanted or count < sum(not t.failed for t in tasks)):
-        return Convergence(Progress.WORKING, f"{done} of {wanted} completed.", *facts, completed=done)
-    sentence = (
-        f"The update of {service.name} paused after {count} of {wanted} tasks: Swarm counts a task that completes as a"
+    if any(not t.is_over for t in tasks) and (count == desired or count < sum(not t.failed for t in tasks)):
+        return Convergence(ConvergenceState.WORKING, f"{done} of {desired} completed.", *facts, completed=done)
+    message = (
+        f"The update of {service.name} paused after {count} of {desired} tasks: Swarm counts a task that completes as a"
         " failure. With --update-failure-action continue all of them run."
     )
-    return Convergence(Progress.PAUSED, sentence, *facts, completed=done)
+    return Convergence(ConvergenceState.PAUSED, message, *facts, completed=done)
 
 
 def _is_new(task: Task, watch: Watch) -> bool:
@@ -263,7 +272,7 @@ def _rollout(service: Service, watch: Watch) -> str | None:
     return update.state
 
 
-def _wanted(service: Service, snapshot: Snapshot) -> int:
+def _desired_tasks(service: Service, snapshot: Snapshot) -> int:
     tasks = relations(snapshot).tasks_of(service.id) if _tasks_known(service, snapshot) else None
     return wanted_tasks(service, snapshot.nodes, tasks)
 
@@ -281,22 +290,22 @@ def _failures(tasks: Sequence[Task]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(task.error for task in bad))
 
 
-def _because(sentence: str, service: Service, failures: Sequence[str]) -> str:
+def _with_reason(message: str, service: Service, failures: Sequence[str]) -> str:
     reason = failures[0] if failures else service.update.message if service.update is not None else ""
-    return f"{sentence} {reason}".strip()
+    return f"{message} {reason}".strip()
 
 
 def _job(service: Service, tasks: Sequence[Task], facts: _Facts) -> Convergence:
-    running, wanted, failures, _ = facts
+    running, desired, failures, _ = facts
     done = sum(1 for t in tasks if t.state == "complete")
-    if done >= wanted > 0 or service.replicas == 0:
-        return Convergence(Progress.CONVERGED, f"{service.name} completed: {plural(done, 'task')}.", *facts)
+    if done >= desired > 0 or service.replicas == 0:
+        return Convergence(ConvergenceState.CONVERGED, f"{service.name} completed: {plural(done, 'task')}.", *facts)
     if failures and not any(not t.is_over for t in tasks):
-        return Convergence(Progress.FAILED, f"{service.name} failed: {failures[0]}", *facts)
-    return Convergence(Progress.WORKING, f"{done} of {wanted} completed, {running} running.", *facts)
+        return Convergence(ConvergenceState.FAILED, f"{service.name} failed: {failures[0]}", *facts)
+    return Convergence(ConvergenceState.WORKING, f"{done} of {desired} completed, {running} running.", *facts)
 
 
-def _leaving(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
+def _has_stopping_tasks(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
     """Checks for old tasks that are still stopping. Nodes that are down do not count: theirs stay so for a day."""
     up = {id for id, node in snapshot.nodes.items() if node.state == "ready"}
     return any(t.desired_state != "running" and not t.is_over and t.node_id in up for t in tasks)
@@ -309,19 +318,23 @@ def _monitor(service: Service) -> float:
     return config.monitor if config is not None else _MONITOR
 
 
-def _counted(service: Service, facts: _Facts, left: float, tried: int, alive: bool, leaving: bool) -> Convergence:
+def _evaluate_counts(
+    service: Service, facts: _Facts, remaining: float, failed: int, alive: bool, stopping: bool
+) -> Convergence:
     """Judges by the number of tasks; all have to run for another ``left`` seconds. ``tried`` tasks have failed;
     ``alive`` says that some task has not ended."""
-    count, wanted, failures, _ = facts
-    if count == wanted and not leaving:
-        if left > 0 and wanted:
-            sentence = f"{wanted} of {wanted} running; watching them for {duration(_monitor(service))}."
-            return Convergence(Progress.WORKING, sentence, *facts, wait=left)
-        return Convergence(Progress.CONVERGED, f"{service.name} converged: {plural(wanted, 'task')} running.", *facts)
-    if count and tried and not alive:
-        sentence = f"{count} of {wanted} tasks of {service.name} completed, the others failed: {listing(failures[:1])}"
-        return Convergence(Progress.FAILED, sentence, *facts)
-    if wanted and not count and ((tried and not alive) or tried >= max(_HOPELESS, wanted)):
-        return Convergence(Progress.FAILED, f"No task of {service.name} runs: {listing(failures[:1])}", *facts)
+    count, desired, failures, _ = facts
+    if count == desired and not stopping:
+        if remaining > 0 and desired:
+            message = f"{desired} of {desired} running; watching them for {duration(_monitor(service))}."
+            return Convergence(ConvergenceState.WORKING, message, *facts, wait=remaining)
+        return Convergence(
+            ConvergenceState.CONVERGED, f"{service.name} converged: {plural(desired, 'task')} running.", *facts
+        )
+    if count and failed and not alive:
+        message = f"{count} of {desired} tasks of {service.name} completed, the others failed: {listing(failures[:1])}"
+        return Convergence(ConvergenceState.FAILED, message, *facts)
+    if desired and not count and ((failed and not alive) or failed >= max(_MAX_FAILED_TASKS, desired)):
+        return Convergence(ConvergenceState.FAILED, f"No task of {service.name} runs: {listing(failures[:1])}", *facts)
     waiting = f" Last error: {failures[0]}" if failures else ""
-    return Convergence(Progress.WORKING, f"{count} of {wanted} running.{waiting}", *facts)
+    return Convergence(ConvergenceState.WORKING, f"{count} of {desired} running.{waiting}", *facts)

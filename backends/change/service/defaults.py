@@ -11,8 +11,8 @@ import ipaddress
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from backends.change.cli.environment import newer
 from backends.change.cli.numbers import parse_float32
-from backends.change.cli.surroundings import newer
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.spec import Spec
 
@@ -143,7 +143,9 @@ def _update_config(config: Spec) -> Spec:
 
 _CONVERSIONS: Mapping[Path, Callable[[Spec], Spec]] = {
     _JOB: _job,
-    CONTAINER: lambda box: box | {"Isolation": _enum(box.get("Isolation"), "default", "process", "hyperv")},
+    CONTAINER: lambda container: (
+        container | {"Isolation": _enum(container.get("Isolation"), "default", "process", "hyperv")}
+    ),
     _MOUNTS: _mount,
     ("EndpointSpec", "Ports"): _port,
     ("UpdateConfig",): _update_config,

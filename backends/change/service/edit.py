@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.flags import Flag, OptionSet
-from backends.change.cli.surroundings import Surroundings
 from backends.change.service.changes import fields
 from backends.change.service.compile import new_spec
 from backends.change.service.flags import CREATE, LISTED, UPDATE
@@ -32,7 +32,7 @@ FIXED = {
 #: Values that empty a flag, by its type, where an empty text does not.
 _EMPTY = {"bool": "false", "uint": "0", "int": "0", "decimal": "0", "bytes": "0", "duration": "0s", "float": "0"}
 #: Fields that the engine adds to a spec, or that only count for one image or one service.
-_OF_THE_ENGINE = frozenset(
+_ENGINE_MANAGED = frozenset(
     {
         ("TaskTemplate", "Runtime"),
         ("TaskTemplate", "ForceUpdate"),
@@ -51,77 +51,79 @@ def network_names(snapshot: Snapshot) -> dict[str, str]:
 def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> ServiceCreate:
     """The ``service create`` that makes a service like this one, its image by tag: the digest is looked up anew.
     ``networks`` has network names by ID."""
-    found = dict(spec)
-    given: dict[str, list[str]] = {}
+    source = dict(spec)
+    flag_values: dict[str, list[str]] = {}
     for part in dict.fromkeys(flag.part for flag in CREATE.values() if flag.part is not None):
-        for flag, texts in part.read(found, networks or {}).items():
-            given.setdefault(flag, []).extend(texts)
+        for flag, texts in part.read(source, networks or {}).items():
+            flag_values.setdefault(flag, []).extend(texts)
     # Values that the engine adds, or that create sends by itself.
     for flag, text in (("init", "false"), ("endpoint-mode", "vip"), ("isolation", "default")):
-        if given.get(flag) == [text]:
-            del given[flag]
-    container = nested(found, *CONTAINER) or {}
+        if flag_values.get(flag) == [text]:
+            del flag_values[flag]
+    container = nested(source, *CONTAINER) or {}
     image = str(container.get("Image", ""))
     command = tuple(str(word) for word in container.get("Args") or ())
-    return ServiceCreate(image=image.partition("@")[0] or image, command=command, options=OptionSet.of(CREATE, given))
+    return ServiceCreate(
+        image=image.partition("@")[0] or image, command=command, options=OptionSet.of(CREATE, flag_values)
+    )
 
 
-def unexpressed(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> tuple[Path, ...]:
+def unreproduced_fields(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> tuple[Path, ...]:
     """Fields of a spec that no flag of ``service create`` can write: a duplicate would lose them. Zero values are what
     the engine takes for none."""
     request = as_create(spec, networks)
     try:
-        build = new_spec(request, Surroundings(environ={}))
+        build = new_spec(request, CommandEnvironment(environ={}))
     except BadCommand:
         return ()
-    made, given = build.spec, dict(spec)
+    rebuilt, original = build.spec, dict(spec)
     if build.networks:
-        made["TaskTemplate"]["Networks"] = nested(given, "TaskTemplate", "Networks") or spec.get("Networks")
+        rebuilt["TaskTemplate"]["Networks"] = nested(original, "TaskTemplate", "Networks") or spec.get("Networks")
     for key in ("Secrets", "Configs"):
-        if nested(given, *CONTAINER, key):
-            build.container[key] = nested(given, *CONTAINER, key)
-    there = fields(made)
+        if nested(original, *CONTAINER, key):
+            build.container[key] = nested(original, *CONTAINER, key)
+    rebuilt_fields = fields(rebuilt)
     return tuple(
         path
-        for path, value in fields(given).items()
-        if value and there.get(path) != value and path not in _OF_THE_ENGINE and path[:1] != ("Networks",)
+        for path, value in fields(original).items()
+        if value and rebuilt_fields.get(path) != value and path not in _ENGINE_MANAGED and path[:1] != ("Networks",)
     )
 
 
 def update_of(
-    name: str, before: Mapping[str, Any], wanted: ServiceCreate, networks: Mapping[str, str] | None = None
+    name: str, before: Mapping[str, Any], edited: ServiceCreate, networks: Mapping[str, str] | None = None
 ) -> ServiceUpdate | tuple[FlagError, ...]:
     """The ``service update`` that turns a service's spec into what a form holds, or what cannot be done.
 
     ``before`` is the spec as read; ``wanted`` began as ``as_create(before)`` and was edited.
     """
-    was = as_create(before, networks)
-    given: dict[str, list[str]] = {}
+    original = as_create(before, networks)
+    flag_values: dict[str, list[str]] = {}
     errors: list[FlagError] = []
     for flag in CREATE.values():
-        old, new = was.options.values(flag.name), wanted.options.values(flag.name)
+        old, new = original.options.values(flag.name), edited.options.values(flag.name)
         if flag.name in SENDING:
-            given[flag.name] = list(new)
+            flag_values[flag.name] = list(new)
         elif old == new or flag.name in _PAIRS:
             continue
         elif flag.name in FIXED:
             errors.append(FlagError(FIXED[flag.name], flag.name, instead="leave it as it was"))
         elif flag.name == "publish":
-            errors += _ports(old, new, given)
+            errors += _ports(old, new, flag_values)
         elif flag.name in LISTED:
-            given[f"{flag.name}-rm"], given[f"{flag.name}-add"] = _listed(flag.name, old, new)
+            flag_values[f"{flag.name}-rm"], flag_values[f"{flag.name}-add"] = _list_diff(flag.name, old, new)
         else:
-            given[flag.name] = [new[-1] if new else _unset(flag)]
-    _health(was, wanted, given)
-    errors += _log(was, wanted, given)
-    _capabilities(was, wanted, given)
-    if wanted.image != was.image:
-        given["image"] = [wanted.image]
-    if wanted.command != was.command:
-        given["args"] = [UPDATE["args"].type.show(list(wanted.command))]
+            flag_values[flag.name] = [new[-1] if new else _unset(flag)]
+    _health(original, edited, flag_values)
+    errors += _log(original, edited, flag_values)
+    _capabilities(original, edited, flag_values)
+    if edited.image != original.image:
+        flag_values["image"] = [edited.image]
+    if edited.command != original.command:
+        flag_values["args"] = [UPDATE["args"].type.show(list(edited.command))]
     if errors:
         return tuple(errors)
-    return ServiceUpdate(name=name, options=OptionSet.of(UPDATE, given))
+    return ServiceUpdate(name=name, options=OptionSet.of(UPDATE, flag_values))
 
 
 def _unset(flag: Flag) -> str:
@@ -150,7 +152,7 @@ KEYS: Mapping[str, Callable[[str], str]] = {
 }
 
 
-def _listed(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> tuple[list[str], list[str]]:
+def _list_diff(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> tuple[list[str], list[str]]:
     """(values to take out, values to add)."""
     if name == "placement-pref":
         # Their order counts: all are written anew.
@@ -162,26 +164,26 @@ def _listed(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> tuple[list
         removed = [key(text) for text in old if key(text) not in kept]
     else:
         # Changed values are removed first. Removing a name removes all of its values: the others are added again.
-        again = {key(text) for text in added}
-        removed = [key(text) for text in old if text not in new or key(text) in again]
+        added_keys = {key(text) for text in added}
+        removed = [key(text) for text in old if text not in new or key(text) in added_keys]
         if name in KEYS:
             added += [text for text in new if text in old and key(text) in removed]
     return list(dict.fromkeys(removed)), added
 
 
-def _ports(old: Iterable[str], new: Iterable[str], given: dict[str, list[str]]) -> list[FlagError]:
+def _ports(old: Iterable[str], new: Iterable[str], flag_values: dict[str, list[str]]) -> list[FlagError]:
     before, after = ([port for text in texts for port in parse_ports(text)] for texts in (old, new))
     removed = [port for port in before if port not in after]
     for port in removed:
         for other in before:
             if other in after and _removal(other) == _removal(port):
-                sentence = (
+                message = (
                     f"docker service update removes ports by the container's port, so {show_port(other)} would go with "
                     f"{show_port(port)}."
                 )
-                return [FlagError(sentence, "publish", instead="change one at a time")]
-    given["publish-rm"] = [_removal(port) for port in removed]
-    given["publish-add"] = [show_port(port) for port in after if port not in before]
+                return [FlagError(message, "publish", instead="change one at a time")]
+    flag_values["publish-rm"] = [_removal(port) for port in removed]
+    flag_values["publish-add"] = [show_port(port) for port in after if port not in before]
     return []
 
 
@@ -194,31 +196,31 @@ def _removal(port: Mapping[str, Any]) -> str:
 _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
-def _health(was: ServiceCreate, wanted: ServiceCreate, given: dict[str, list[str]]) -> None:
+def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
     """``--no-healthcheck`` stands alone; any other flag ends it, and an empty command inherits the image's."""
-    if wanted.options.flag("no-healthcheck"):
-        for name in [n for n in given if n.startswith("health-")]:
-            del given[name]
-    elif was.options.flag("no-healthcheck"):
-        given.pop("no-healthcheck", None)
-        given["health-cmd"] = [wanted.options.text("health-cmd")]
+    if edited.options.flag("no-healthcheck"):
+        for name in [n for n in flag_values if n.startswith("health-")]:
+            del flag_values[name]
+    elif original.options.flag("no-healthcheck"):
+        flag_values.pop("no-healthcheck", None)
+        flag_values["health-cmd"] = [edited.options.text("health-cmd")]
 
 
-def _log(was: ServiceCreate, wanted: ServiceCreate, given: dict[str, list[str]]) -> list[FlagError]:
-    old, new = ([one.options.values(flag) for flag in ("log-driver", "log-opt")] for one in (was, wanted))
+def _log(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> list[FlagError]:
+    old, new = ([one.options.values(flag) for flag in ("log-driver", "log-opt")] for one in (original, edited))
     if old == new:
         return []
-    if not wanted.options.text("log-driver"):
+    if not edited.options.text("log-driver"):
         flag = "log-driver" if old[0] else "log-opt"
-        sentence = "docker service update cannot remove the log driver." if old[0] else "--log-opt needs --log-driver."
-        return [FlagError(sentence, flag, instead="name the driver to use, such as json-file")]
-    given["log-driver"], given["log-opt"] = map(list, new)
+        message = "docker service update cannot remove the log driver." if old[0] else "--log-opt needs --log-driver."
+        return [FlagError(message, flag, instead="name the driver to use, such as json-file")]
+    flag_values["log-driver"], flag_values["log-opt"] = map(list, new)
     return []
 
 
-def _capabilities(was: ServiceCreate, wanted: ServiceCreate, given: dict[str, list[str]]) -> None:
+def _capabilities(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
     """Both lists are emptied and written anew: a capability that only changes sides would end in neither."""
     flags = ("cap-add", "cap-drop")
-    if any(was.options.values(flag) != wanted.options.values(flag) for flag in flags):
+    if any(original.options.values(flag) != edited.options.values(flag) for flag in flags):
         for flag in flags:
-            given[flag] = ["RESET", *wanted.options.values(flag)]
+            flag_values[flag] = ["RESET", *edited.options.values(flag)]

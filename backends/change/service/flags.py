@@ -134,8 +134,8 @@ def _rollout(
 
 
 def _dns(name: str, type: ValueType, key: str, texts: tuple[str, str, str]) -> _Declared:
-    beside = tuple(other for other in ("Nameservers", "Options", "Search") if other != key)
-    part = TextList(name, (*CONTAINER, "DNSConfig", key), beside)
+    siblings = tuple(other for other in ("Nameservers", "Options", "Search") if other != key)
+    part = TextList(name, (*CONTAINER, "DNSConfig", key), siblings)
     return _listed(name, type, Section.DNS, part, texts, since="1.25")
 
 
@@ -337,17 +337,20 @@ _DECLARED: tuple[_Declared, ...] = (
     ),
     _both(
         _health("health-cmd", types.STRING, "Command to run to check health", since="1.25"),
-        _health("health-interval", types.SPAN, "Time between running the check", since="1.25"),
-        _health("health-timeout", types.SPAN, "Maximum time to allow one check to run", since="1.25"),
+        _health("health-interval", types.NON_NEGATIVE_DURATION, "Time between running the check", since="1.25"),
+        _health("health-timeout", types.NON_NEGATIVE_DURATION, "Maximum time to allow one check to run", since="1.25"),
         _health("health-retries", types.INT, "Consecutive failures needed to report unhealthy", since="1.25"),
         _health(
             "health-start-period",
-            types.SPAN,
+            types.NON_NEGATIVE_DURATION,
             "Start period for the container to initialize before counting retries towards unstable",
             since="1.29",
         ),
         _health(
-            "health-start-interval", types.SPAN, "Time between running the check during the start period", since="1.44"
+            "health-start-interval",
+            types.NON_NEGATIVE_DURATION,
+            "Time between running the check during the start period",
+            since="1.44",
         ),
         _health("no-healthcheck", types.BOOL, "Disable any container-specified HEALTHCHECK", since="1.25"),
     ),

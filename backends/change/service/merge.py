@@ -34,8 +34,8 @@ def _merged(path: Path, base: Any, mine: Any, theirs: Any) -> Any:
 
 def _members(path: Path, *specs: dict[str, Any]) -> dict[str, Any]:
     _, mine, theirs = specs
-    found = {
+    merged = {
         key: _merged((*path, key), *(members.get(key, _ABSENT) for members in specs))
         for key in dict.fromkeys((*theirs, *mine))
     }
-    return {key: value for key, value in found.items() if value is not _ABSENT}
+    return {key: value for key, value in merged.items() if value is not _ABSENT}

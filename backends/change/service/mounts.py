@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from backends.change.cli import numbers
-from backends.change.cli.check_values import too_new
+from backends.change.cli.check_values import check_api_version
 from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.diagnostic import Diagnostic
-from backends.change.service.parts import CONTAINER, Build, FlagTexts, Given, Path, parent
+from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, Path, parent
 from backends.change.spec import Spec, assign, nested, sub
 
 _BIND_RECURSIVE = {
@@ -80,14 +80,14 @@ def parse_mount(value: str) -> Spec:
 
 
 def _read(mount: Spec, field: str) -> None:
-    typed, given, text = field.partition("=")
+    typed, separator, text = field.partition("=")
     if typed != typed.strip():
         raise BadValue(f"invalid option '{typed.strip()}' in '{field}': option should not have whitespace")
     if text != text.lstrip():
         raise BadValue(f"invalid value for '{typed}' in '{field.strip()}': value should not have whitespace")
     typed = typed.lower()
     key = _ALIASES.get(typed, typed)
-    if not given:
+    if not separator:
         if key not in ("readonly", "volume-nocopy", "bind-nonrecursive", "bind-create-src"):
             raise BadValue(f"invalid field '{field}' must be a key=value pair")
         text = "true"
@@ -138,10 +138,10 @@ def _check(mount: Spec) -> None:
 def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnostic]:
     """Errors for a type or an option that the engine is too old for: it would drop most of them silently."""
     kind = str(mount.get("Type", ""))
-    yield from too_new(f"type={kind}", _TYPES_SINCE.get(kind, ""), api_version, flag, "choose another type")
+    yield from check_api_version(f"type={kind}", _TYPES_SINCE.get(kind, ""), api_version, flag, "choose another type")
     for option, path, since in _OPTIONS_SINCE:
         if nested(mount, *path):
-            yield from too_new(option, since, api_version, flag)
+            yield from check_api_version(option, since, api_version, flag)
 
 
 def show_mount(mount: Any) -> str:
@@ -166,20 +166,20 @@ MOUNT = ValueType("mount", parse_mount, show_mount, "such as type=volume,source=
 class MountPart:
     """``--mount``."""
 
-    def create(self, build: Build, given: Given) -> None:
-        assign(build.container, "Mounts", _absolute(given["mount"], build))
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        assign(build.container, "Mounts", _absolute(flag_values["mount"], build))
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Replaces by target, takes out, and sorts by source as the CLI does; where nothing comes or goes, the
         order stays, since another order restarts every task."""
-        added = _absolute(given.get("mount-add", ()), build)
+        added = _absolute(flag_values.get("mount-add", ()), build)
         targets = [mount["Target"] for mount in added]
         if len(set(targets)) < len(targets):
             raise refuse("duplicate mount target", "mount-add", "each target once")
         before = build.container.get("Mounts") or []
-        gone = given.get("mount-rm", ())
+        removed = flag_values.get("mount-rm", ())
         after = [*added, *(mount for mount in before if mount.get("Target") not in targets)]
-        after = [mount for mount in after if mount.get("Target") not in gone]
+        after = [mount for mount in after if mount.get("Target") not in removed]
         if len(after) != len(before) or any(mount not in before for mount in after):
             after.sort(key=lambda mount: (mount.get("Source", ""), mount.get("Target", "")))
             assign(build.container, "Mounts", after)
@@ -190,11 +190,11 @@ class MountPart:
 
 def _absolute(mounts: Iterable[Spec], build: Build) -> list[Spec]:
     """The mounts, with sources such as ``./data`` taken from the current folder."""
-    found = [dict(mount) for mount in mounts]
-    for mount in found:
+    copies = [dict(mount) for mount in mounts]
+    for mount in copies:
         if mount.get("Source", "").startswith("."):
-            mount["Source"] = build.around.absolute(mount["Source"])
-    return found
+            mount["Source"] = build.env.absolute(mount["Source"])
+    return copies
 
 
 MOUNTS = MountPart()

@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Any, Protocol
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.value_types import cut
 from backends.change.spec import Spec, assign, nested, sub
 
 #: Parsed values of the flags that were given, by flag name.
-Given = Mapping[str, Sequence[Any]]
+FlagValues = Mapping[str, Sequence[Any]]
 #: Flags of ``service create`` with their texts.
 FlagTexts = Mapping[str, Sequence[str]]
 Path = tuple[str, ...]
@@ -34,7 +34,7 @@ class Build:
     """A service's spec while it is written. IDs of networks, secrets and configs are looked up afterwards."""
 
     spec: Spec
-    around: Surroundings
+    env: CommandEnvironment
     updating: bool = False
     warnings: list[str] = field(default_factory=list)
     """Flags without effect, which the CLI ignores in silence."""
@@ -62,11 +62,11 @@ class Build:
 class SpecPart(Protocol):
     """Writes some flags of ``service create`` and ``update`` into the spec, and reads them back."""
 
-    def create(self, build: Build, given: Given) -> None:
+    def create(self, build: Build, flag_values: FlagValues) -> None:
         """Writes into a new spec. ``given`` holds only this part's flags, at least one. May raise ``BadCommand``."""
         ...
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Edits an existing spec, leaving alone what was not given. May raise ``BadCommand``."""
         ...
 
@@ -75,15 +75,15 @@ class SpecPart(Protocol):
         ...
 
 
-def last(given: Given, flag: str, default: Any = None) -> Any:
+def last(flag_values: FlagValues, flag: str, default: Any = None) -> Any:
     """The value of a flag that takes one."""
-    return given[flag][-1] if flag in given else default
+    return flag_values[flag][-1] if flag in flag_values else default
 
 
-def same(one: Sequence[Any], other: Sequence[Any]) -> bool:
+def same_members(left: Sequence[Any], right: Sequence[Any]) -> bool:
     """Compares two lists in any order: another order alone would restart every task."""
-    rest = list(other)
-    for value in one:
+    rest = list(right)
+    for value in left:
         if value not in rest:
             return False
         rest.remove(value)
@@ -102,12 +102,12 @@ class Scalar:
     lowered: bool = False
     """Whether ``create`` writes it in lower case (``update`` does not)."""
 
-    def create(self, build: Build, given: Given) -> None:
-        value = given[self.flag][-1]
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        value = flag_values[self.flag][-1]
         self._put(build, value.lower() if self.lowered else value)
 
-    def update(self, build: Build, given: Given) -> None:
-        self._put(build, given[self.flag][-1])
+    def update(self, build: Build, flag_values: FlagValues) -> None:
+        self._put(build, flag_values[self.flag][-1])
 
     def _put(self, build: Build, value: Any) -> None:
         if self.kept:
@@ -140,16 +140,16 @@ class Policy:
     kept: tuple[str, ...] = ()
     """Keys sent although they are zero."""
 
-    def create(self, build: Build, given: Given) -> None:
+    def create(self, build: Build, flag_values: FlagValues) -> None:
         parent = build.parent(self.path)
         if not isinstance(parent.get(self.path[-1]), dict):
             parent[self.path[-1]] = dict(self.defaults)
         policy = parent[self.path[-1]]
         for flag, (key, _) in self.fields.items():
-            if flag in given and key in self.kept:
-                policy[key] = given[flag][-1]
-            elif flag in given:
-                assign(policy, key, given[flag][-1])
+            if flag in flag_values and key in self.kept:
+                policy[key] = flag_values[flag][-1]
+            elif flag in flag_values:
+                assign(policy, key, flag_values[flag][-1])
 
     update = create
 
@@ -158,16 +158,16 @@ class Policy:
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
             return {}
-        found: dict[str, Sequence[str]] = {}
+        texts: dict[str, Sequence[str]] = {}
         for flag, (key, show) in self.fields.items():
             default = self.defaults.get(key, 0)
             value = policy.get(key, "" if isinstance(default, str) else 0)
             if value != default:
-                found[flag] = (show(value),)
-        if not found:
+                texts[flag] = (show(value),)
+        if not texts:
             flag, (key, show) = next(iter(self.fields.items()))
-            found[flag] = (show(policy.get(key, self.defaults.get(key, 0))),)
-        return found
+            texts[flag] = (show(policy.get(key, self.defaults.get(key, 0))),)
+        return texts
 
 
 @dataclass(frozen=True)
@@ -176,21 +176,21 @@ class TextList:
 
     flag: str
     path: Path
-    beside: tuple[str, ...] = ()
+    siblings: tuple[str, ...] = ()
     """Lists of the same object (``DNSConfig``) that ``update`` sorts too; in these it drops duplicates."""
 
-    def create(self, build: Build, given: Given) -> None:
-        build.parent(self.path)[self.path[-1]] = list(given[self.flag])
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        build.parent(self.path)[self.path[-1]] = list(flag_values[self.flag])
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         parent, key = build.parent(self.path), self.path[-1]
         before = parent.get(key) or ()
-        values = [*before, *given.get(f"{self.flag}-add", ())]
-        gone = given.get(f"{self.flag}-rm", ())
-        after = _sorted(key, (v for v in (dict.fromkeys(values) if self.beside else values) if v not in gone))
-        if not same(before, after):
+        values = [*before, *flag_values.get(f"{self.flag}-add", ())]
+        removed = flag_values.get(f"{self.flag}-rm", ())
+        after = _sorted(key, (v for v in (dict.fromkeys(values) if self.siblings else values) if v not in removed))
+        if not same_members(before, after):
             assign(parent, key, after)
-            for other in self.beside:
+            for other in self.siblings:
                 if parent.get(other):
                     parent[other] = _sorted(other, set(parent[other]))
 
@@ -216,16 +216,16 @@ class TextMap:
     kept: bool = False
     """Whether an empty map is sent (service labels)."""
 
-    def create(self, build: Build, given: Given) -> None:
-        build.parent(self.path)[self.path[-1]] = dict(map(cut, given[self.flag]))
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        build.parent(self.path)[self.path[-1]] = dict(map(cut, flag_values[self.flag]))
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Takes out, then adds."""
         parent, key = build.parent(self.path), self.path[-1]
         values = dict(parent.get(key) or {})
-        for text in given.get(f"{self.flag}-rm", ()):
+        for text in flag_values.get(f"{self.flag}-rm", ()):
             values.pop(cut(text)[0] if self.flag == "sysctl" else text, None)
-        values.update(map(cut, given.get(f"{self.flag}-add", ())))
+        values.update(map(cut, flag_values.get(f"{self.flag}-add", ())))
         if not self.kept:
             assign(parent, key, values)
         elif values or parent.get(key) is not None:

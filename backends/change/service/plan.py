@@ -10,42 +10,42 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.numbers import parse_uint
 from backends.change.cli.secrets import without_secret
-from backends.change.cli.surroundings import Surroundings
 from backends.change.names import find_service
+from backends.change.plan_summary import Effect, PlanSummary, Undo
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import may_stop, task_counts, task_summary
-from backends.change.service.changes import changed_values, changes, reordered_values, restarts, words
+from backends.change.service.changes import changed_values, changes, path_label, reordered_values, strongest_effect
 from backends.change.service.check import subject
 from backends.change.service.compile import new_spec
 from backends.change.service.edit import as_create, network_names, update_of
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import as_object, replicas
 from backends.change.steps import Compiled
-from backends.change.story import Effect, Story, Undo
 from backends.model import Mode, RolloutConfig, Service, Snapshot
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.state.wording import image_change, listing, plural, short_image
 
 
-def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``service create``."""
     name = request.options.text("name")
     title = f"Create service {name}" if name else f"Create a service of {request.image}"
     try:
-        build = new_spec(request, Surroundings(environ={}, read_file=lambda _: b""))
+        build = new_spec(request, CommandEnvironment(environ={}, read_file=lambda _: b""))
     except BadCommand:
-        return Story(title, ())
+        return PlanSummary(title, ())
     build.task["Networks"] = build.networks
     service = subject(build.spec).service
-    return Story(title, tuple(_runs(service, snapshot)), facts=_room(service, snapshot))
+    return PlanSummary(title, tuple(_describe_start(service, snapshot)), facts=_eligible_nodes(service, snapshot))
 
 
-def _runs(service: Service, snapshot: Snapshot) -> Iterator[str]:
+def _describe_start(service: Service, snapshot: Snapshot) -> Iterator[str]:
     """Tells what starts, on which networks, with which services."""
     image = short_image(service.image)
     named = f" as {service.name}" if service.name else ""
@@ -63,43 +63,43 @@ def _runs(service: Service, snapshot: Snapshot) -> Iterator[str]:
             continue
         others = [s.name for s in index.services_on(network)]
         address = f" ({listing(network.subnets)})" if network.subnets else ""
-        there = f"where it reaches {listing(others)}" if others else "where no other service is yet"
-        yield f"Joins network {network.name}{address}, {there}."
+        peers_note = f"where it reaches {listing(others)}" if others else "where no other service is yet"
+        yield f"Joins network {network.name}{address}, {peers_note}."
     for port in service.ports:
         number = f"port {port.published}" if port.published else "a port chosen by the swarm"
-        place = "on every node" if port.mode == "ingress" else "on each node that runs a task"
-        yield f"Publishes {number}/{port.protocol} {place}."
+        scope = "on every node" if port.mode == "ingress" else "on each node that runs a task"
+        yield f"Publishes {number}/{port.protocol} {scope}."
 
 
-def _room(service: Service, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
+def _eligible_nodes(service: Service, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
     if not snapshot.nodes:
         return ()
     names = [node.name for node in placement(service, snapshot).fitting]
     return (("room", f"{len(names)} of {plural(len(snapshot.nodes), 'node')}: {listing(names, 6)}"),) if names else ()
 
 
-def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``service update``."""
     if request.options.flag("rollback"):
         return rollback(request, snapshot, compiled)
     service = find_service(snapshot, request.name)
     title = f"Update {request.name}"
     if compiled is None or not compiled.targets:
-        return _foreseen(request, service, snapshot, title)
+        return _preliminary_plan(request, service, snapshot, title)
     target = compiled.targets[0]
-    found = changes(as_object(target.before), as_object(target.after))
+    field_changes = changes(as_object(target.before), as_object(target.after))
     lines = _task_lines(service, target.name or request.name, compiled, snapshot)
-    if not found and not lines:
-        return Story(title, ("Nothing changes.", "No task restarts."))
-    title = f"Restart {request.name}" if request.options.flag("force") and len(found) == 1 else title
-    rolls = bool(lines)
+    if not field_changes and not lines:
+        return PlanSummary(title, ("Nothing changes.", "No task restarts."))
+    title = f"Restart {request.name}" if request.options.flag("force") and len(field_changes) == 1 else title
+    rolls_out = bool(lines)
     lines = lines or [f"Changes {request.name} without restarting it."]
     if (count := replicas(target.after)) is not None and count != replicas(target.before):
-        lines.append(_scaled(request.name, replicas(target.before), count, rolls))
-    facts = _pace(subject(as_object(target.after)).service.update_config) if rolls else ()
-    values = changed_values(found, network_names(snapshot))
+        lines.append(_scaled(request.name, replicas(target.before), count, rolls_out))
+    facts = _failure_facts(subject(as_object(target.after)).service.update_config) if rolls_out else ()
+    values = changed_values(field_changes, network_names(snapshot))
     values += reordered_values(as_object(target.before), as_object(target.after))
-    return Story(title, tuple(lines), facts=facts, values=values)
+    return PlanSummary(title, tuple(lines), facts=facts, values=values)
 
 
 def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot: Snapshot) -> list[str]:
@@ -111,9 +111,9 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
         return [f"Runs the job {name} again: {task_summary(counts) or 'no task starts'}."]
     if restarted := counts[Action.REPLACE]:
         config = next(e.rollout for e in compiled.effects if e.action is Action.REPLACE and e.owner == service.name)
-        lines.append(_restart_line(config, name, restarted, tasks_of(service, snapshot)))
+        lines.append(_restart_line(config, name, restarted, task_count(service, snapshot)))
         target = next(target for target in compiled.targets if service.name in (target.name, name))
-        if restarts(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
+        if strongest_effect(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
             unfinished = service.update is not None and not service.update.state.endswith("completed")
             lines += ["Its unfinished update continues."] if unfinished and not _rolls_back(compiled) else []
     leaving = [e for e in compiled.effects if e.action in (Action.MOVE, Action.EVICT) and e.owner == service.name]
@@ -138,18 +138,18 @@ def _rolls_back(compiled: Compiled) -> bool:
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
     """A service that publishes no port any more has left the routing mesh."""
-    service, gone = find_service(snapshot, request.name), set(request.options.values("publish-rm"))
-    if service is None or not gone:
+    service, removed = find_service(snapshot, request.name), set(request.options.values("publish-rm"))
+    if service is None or not removed:
         return snapshot
-    ports = tuple(port for port in service.ports if f"{port.target}/{port.protocol}" not in gone)
+    ports = tuple(port for port in service.ports if f"{port.target}/{port.protocol}" not in removed)
     mesh = {network.id for network in snapshot.networks.values() if network.ingress}
-    stays = any(port.mode == "ingress" for port in ports)
-    addresses = tuple(one for one in service.virtual_ips if stays or one.network_id not in mesh)
+    in_mesh = any(port.mode == "ingress" for port in ports)
+    addresses = tuple(one for one in service.virtual_ips if in_mesh or one.network_id not in mesh)
     services = {**snapshot.services, service.id: changed(service, ports=ports, virtual_ips=addresses)}
     return replace(snapshot, services=MappingProxyType(services))
 
 
-def tasks_of(service: Service, snapshot: Snapshot) -> int:
+def task_count(service: Service, snapshot: Snapshot) -> int:
     """The number of tasks of a service that should run."""
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if not t.is_over and t.desired_state == "running"]
     return len(tasks) or service.running or service.desired
@@ -168,40 +168,49 @@ def _restart_line(config: RolloutConfig | None, name: str, count: int, total: in
 
 
 #: Flags of ``service update`` that leave tasks as they are.
-_QUIET = ("label-", "update-", "rollback-", "detach", "quiet", "with-registry-auth", "no-resolve-image", "replicas")
+_NO_RESTART = (
+    "label-",
+    "update-",
+    "rollback-",
+    "detach",
+    "quiet",
+    "with-registry-auth",
+    "no-resolve-image",
+    "replicas",
+)
 #: Flags about sending, and flags that have sentences of their own.
-_SAID = frozenset({"image", "replicas", "force", "detach", "quiet", "with-registry-auth", "no-resolve-image"})
+_NOT_LISTED = frozenset({"image", "replicas", "force", "detach", "quiet", "with-registry-auth", "no-resolve-image"})
 
 
-def _foreseen(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> Story:
+def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> PlanSummary:
     """The plan as far as the flags tell it before the service's spec is read."""
     options, name = request.options, request.name
-    what: list[str] = []
+    details: list[str] = []
     entrypoint = options.text("entrypoint") or " ".join(service.command if service is not None else ())
     if "image" in options:
         image = options.text("image")
-        what.append(f"image {image_change(service.image, image) if service is not None else image}")
-    what += [
+        details.append(f"image {image_change(service.image, image) if service is not None else image}")
+    details += [
         f"{n} {without_secret(text, request.flags[n], entrypoint)}".strip()
         for n, texts in options.items
         for text in texts
-        if n not in _SAID
+        if n not in _NOT_LISTED
     ]
     forced = options.flag("force")
-    detail = f": {', '.join(what)}" if what else ""
-    dirty = forced or any(not n.startswith(_QUIET) for n, _ in options.items)
+    detail = f": {', '.join(details)}" if details else ""
+    dirty = forced or any(not n.startswith(_NO_RESTART) for n, _ in options.items)
     lines = []
     if dirty:
-        total = tasks_of(service, snapshot) if service is not None else 0
+        total = task_count(service, snapshot) if service is not None else 0
         config = service.update_config if service is not None else None
         lines.append(_restart_line(config, name, total, total).rstrip(".") + f"{detail}.")
-    elif what:
+    elif details:
         lines.append(f"Changes {name} without restarting it{detail}.")
-    count, was = _replicas(options), service.replicas if service is not None else None
+    count, previous = _replicas(options), service.replicas if service is not None else None
     if count is not None:
-        lines.append(_scaled(name, was, count, dirty))
-    title = f"Restart {name}" if forced and not what and count is None else title
-    return Story(title, tuple(lines))
+        lines.append(_scaled(name, previous, count, dirty))
+    title = f"Restart {name}" if forced and not details and count is None else title
+    return PlanSummary(title, tuple(lines))
 
 
 def _replicas(options: OptionSet) -> int | None:
@@ -210,46 +219,48 @@ def _replicas(options: OptionSet) -> int | None:
     return None
 
 
-def _pace(pace: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
+def _failure_facts(config: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
     """Tells what happens if new tasks fail."""
-    action = pace.failure_action if pace is not None else "pause"
-    words = {
+    action = config.failure_action if config is not None else "pause"
+    descriptions = {
         "pause": "the update pauses at the first failed task; a rollback undoes it",
         "rollback": "the swarm rolls back by itself",
         "continue": "the update continues",
     }
-    return (("on failure", words.get(action, action)),)
+    return (("on failure", descriptions.get(action, action)),)
 
 
-def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``service scale``."""
     lines: list[str] = []
     facts: list[tuple[str, str]] = []
     for name, count in request.replicas:
         service = find_service(snapshot, name)
-        was = service.replicas if service is not None else None
+        previous = service.replicas if service is not None else None
         others = _task_lines(service, name, compiled, snapshot) if compiled is not None else []
-        lines += [_scaled(name, was, count, bool(others)), *others]
-        if service is not None and was is not None and count > was:
-            facts += _room(service, snapshot)
+        lines += [_scaled(name, previous, count, bool(others)), *others]
+        if service is not None and previous is not None and count > previous:
+            facts += _eligible_nodes(service, snapshot)
     names = listing([name for name, _ in request.replicas])
-    return Story(f"Scale {names}", tuple(lines), facts=tuple(facts))
+    return PlanSummary(f"Scale {names}", tuple(lines), facts=tuple(facts))
 
 
-def _scaled(name: str, was: int | None, count: int, restarting: bool) -> str:
-    if was is None:
+def _scaled(name: str, previous: int | None, count: int, restarting: bool) -> str:
+    if previous is None:
         return f"{name} gets {plural(count, 'task')}."
-    if count > was:
+    if count > previous:
         rest = "" if restarting else "; nothing restarts"
-        return f"Starts {plural(count - was, 'more task')} of {name}, {was} → {count}{rest}."
-    if count == was:
-        return f"{name} has {plural(was, 'replica')} already{'' if restarting else '; nothing changes'}."
+        return f"Starts {plural(count - previous, 'more task')} of {name}, {previous} → {count}{rest}."
+    if count == previous:
+        return f"{name} has {plural(previous, 'replica')} already{'' if restarting else '; nothing changes'}."
     if count == 0:
-        return f"Stops {'the only task' if was == 1 else f'all {was} tasks'} of {name}: it stops answering."
-    return f"Stops {was - count} of {plural(was, 'task')} of {name}, {was} → {count}."
+        return f"Stops {'the only task' if previous == 1 else f'all {previous} tasks'} of {name}: it stops answering."
+    return f"Stops {previous - count} of {plural(previous, 'task')} of {name}, {previous} → {count}."
 
 
-def rollback(request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def rollback(
+    request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compiled: Compiled | None = None
+) -> PlanSummary:
     """``service rollback``, and ``update --rollback``."""
     name = request.name
     service = find_service(snapshot, name)
@@ -265,30 +276,32 @@ def rollback(request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compi
         if service is not None and service.mode is Mode.REPLICATED and (counts[Action.STOP] or counts[Action.START]):
             scaled = Counter({action: counts[action] for action in (Action.STOP, Action.START)})
             lines.append(f"To reach the replicas of that spec, {task_summary(scaled)}.")
-        if changed_words := [words(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields]:
-            facts.append(("changes", listing(changed_words, 8)))
+        if changed_labels := [
+            path_label(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields
+        ]:
+            facts.append(("changes", listing(changed_labels, 8)))
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.is_rolled_back
-    know = (f"{name} is already rolled back: this applies the undone change again.",) if rolled else ()
-    return Story(f"Roll back {name}", tuple(lines), know=know, facts=tuple(facts))
+    notes = (f"{name} is already rolled back: this applies the undone change again.",) if rolled else ()
+    return PlanSummary(f"Roll back {name}", tuple(lines), cautions=notes, facts=tuple(facts))
 
 
-def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``service rm``."""
     services = [s for s in (find_service(snapshot, name) for name in request.names) if s is not None]
     names = listing([service.name for service in services] or list(request.names))
-    tasks = sum(tasks_of(service, snapshot) for service in services)
+    tasks = sum(task_count(service, snapshot) for service in services)
     lines = [f"Removes {names} and stops {plural(tasks, 'task')}, for good.{_freed(services)}"]
     facts = []
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     if volumes:
         facts.append(("stays", f"volume {listing(volumes)}, on its nodes"))
-    know = [
+    notes = [
         f"{service.name} belongs to stack {service.stack}: the next deploy creates it again."
         for service in services
         if service.stack
     ]
-    return Story(f"Remove {names}", tuple(lines), know=tuple(know), facts=tuple(facts))
+    return PlanSummary(f"Remove {names}", tuple(lines), cautions=tuple(notes), facts=tuple(facts))
 
 
 def _freed(services: Sequence[Service]) -> str:
@@ -321,14 +334,14 @@ def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) 
     if target is None or not isinstance(target.before, dict) or not isinstance(target.after, dict):
         return Undo()
     names = network_names(snapshot)
-    back = Undo(ServiceRollback(name=request.name))
+    fallback = Undo(ServiceRollback(name=request.name))
     try:
-        found = update_of(request.name, target.after, as_create(target.before, names), names)
+        reverse = update_of(request.name, target.after, as_create(target.before, names), names)
     except (BadValue, ValueError, KeyError, TypeError):
-        return back
-    if not isinstance(found, ServiceUpdate):
-        return back
-    if not found.options.items:
+        return fallback
+    if not isinstance(reverse, ServiceUpdate):
+        return fallback
+    if not reverse.options.items:
         # Only the image's digest changed, or tasks were restarted.
-        return Undo(note="not needed: no setting changes") if request.options.flag("force") else back
-    return Undo(found)
+        return Undo(note="not needed: no setting changes") if request.options.flag("force") else fallback
+    return Undo(reverse)

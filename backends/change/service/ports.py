@@ -11,7 +11,7 @@ from typing import Any
 from backends.change.cli.flag_error import BadValue, part_of_value
 from backends.change.cli.numbers import parse_uint
 from backends.change.cli.value_types import ValueType, read_record
-from backends.change.service.parts import Build, FlagTexts, Given, same
+from backends.change.service.parts import Build, FlagTexts, FlagValues, same_members
 from backends.change.spec import Spec, assign, nested, sub
 
 _LONG = re.compile(r"[0-9A-Za-z_]+=[0-9A-Za-z_]+(,[0-9A-Za-z_]+=[0-9A-Za-z_]+)*")
@@ -34,8 +34,8 @@ def _long(value: str) -> Spec:
 
 
 def _read(port: Spec, field: str) -> None:
-    key, found, text = field.lower().partition("=")
-    if not found or not key:
+    key, separator, text = field.lower().partition("=")
+    if not separator or not key:
         raise BadValue(f"invalid field: {field}")
     if key == "protocol":
         if text not in _PROTOCOLS:
@@ -144,24 +144,24 @@ PORT = ValueType(
 class PortPart:
     """``--publish``."""
 
-    def create(self, build: Build, given: Given) -> None:
-        sub(build.spec, "EndpointSpec")["Ports"] = [dict(port) for ports in given["publish"] for port in ports]
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        sub(build.spec, "EndpointSpec")["Ports"] = [dict(port) for ports in flag_values["publish"] for port in ports]
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Takes out by target port, protocol and mode; adds what was not there before."""
         endpoint = sub(build.spec, "EndpointSpec")
         before = {_port_key(port): port for port in reversed(endpoint.get("Ports") or [])}
-        gone = [_removal_key(port) for ports in given.get("publish-rm", ()) for port in ports]
-        after = [port for port in before.values() if _removal_key(port) not in gone]
-        for port in (port for ports in given.get("publish-add", ()) for port in ports):
+        removed = [_removal_key(port) for ports in flag_values.get("publish-rm", ()) for port in ports]
+        after = [port for port in before.values() if _removal_key(port) not in removed]
+        for port in (port for ports in flag_values.get("publish-add", ()) for port in ports):
             if _port_key(port) not in before:
                 after.append(dict(port))
-            elif _removal_key(port) in gone:
+            elif _removal_key(port) in removed:
                 build.warnings.append(
                     f"{show_port(port)} is removed and not added again: docker service update skips ports that were "
                     "published before."
                 )
-        if not same(endpoint.get("Ports") or (), after):
+        if not same_members(endpoint.get("Ports") or (), after):
             assign(endpoint, "Ports", sorted(after, key=_port_key))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:

@@ -11,18 +11,18 @@ from typing import Any
 from backends.change.cli import numbers
 from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
-from backends.change.service.parts import CONTAINER, Build, FlagTexts, Given
+from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues
 from backends.change.spec import Spec, assign, nested
 
 _LONG = re.compile(r"[0-9A-Za-z_]+=[0-9A-Za-z_]+(,[0-9A-Za-z_]+=[0-9A-Za-z_]+)*")
 
 
-_OF_SERVICES = ("Target", "Aliases", "DriverOpts")
+_SERVICE_KEYS = ("Target", "Aliases", "DriverOpts")
 #: Keys that only containers have, with those of the engine's JSON.
 _ADDRESSES = {"ip": "IPv4Address", "ip6": "IPv6Address", "mac-address": "MacAddress"}
 
 
-def parse_attachment(value: str, whole: bool = False) -> Spec:
+def parse_attachment(value: str, for_container: bool = False) -> Spec:
     """A network attachment whose target is still the name as typed. The addresses that only containers can have are
     in it where it is the ``whole``. Raises ``BadValue``."""
     if not _LONG.search(value):
@@ -33,12 +33,12 @@ def parse_attachment(value: str, whole: bool = False) -> Spec:
             _attach(attachment, field)
     if not attachment["Target"]:
         raise BadValue("network name/id is not specified")
-    return attachment if whole else {key: attachment[key] for key in _OF_SERVICES if key in attachment}
+    return attachment if for_container else {key: attachment[key] for key in _SERVICE_KEYS if key in attachment}
 
 
 def _attach(attachment: Spec, field: str) -> None:
-    key, found, text = field.partition("=")
-    if not found:
+    key, separator, text = field.partition("=")
+    if not separator:
         raise BadValue(f"invalid field {field}")
     key, text = key.lower().strip(), text.lower().strip()
     if key == "name":
@@ -46,8 +46,8 @@ def _attach(attachment: Spec, field: str) -> None:
     elif key == "alias":
         attachment.setdefault("Aliases", []).append(text)
     elif key == "driver-opt":
-        name, found, option = text.partition("=")
-        if not found:
+        name, separator, option = text.partition("=")
+        if not separator:
             raise BadValue("invalid key value pair format in driver options")
         attachment.setdefault("DriverOpts", {})[name.strip()] = option.strip()
     elif key == "gw-priority":
@@ -82,17 +82,19 @@ NETWORK = ValueType("network", parse_attachment, show_attachment, "NAME or name=
 class NetworkPart:
     """``--network``."""
 
-    def create(self, build: Build, given: Given) -> None:
-        build.networks += map(dict, given["network"])
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        build.networks += map(dict, flag_values["network"])
 
-    def update(self, build: Build, given: Given) -> None:
-        build.networks_removed += dict.fromkeys(given.get("network-rm", ()))
-        build.networks += map(dict, given.get("network-add", ()))
+    def update(self, build: Build, flag_values: FlagValues) -> None:
+        build.networks_removed += dict.fromkeys(flag_values.get("network-rm", ()))
+        build.networks += map(dict, flag_values.get("network-add", ()))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         """Each by name; old specs have them outside the task template."""
-        found = nested(spec, "TaskTemplate", "Networks") or spec.get("Networks") or ()
-        return {"network": [show_attachment({**n, "Target": networks.get(n["Target"], n["Target"])}) for n in found]}
+        attachments = nested(spec, "TaskTemplate", "Networks") or spec.get("Networks") or ()
+        return {
+            "network": [show_attachment({**n, "Target": networks.get(n["Target"], n["Target"])}) for n in attachments]
+        }
 
 
 NETWORKS = NetworkPart()
@@ -122,8 +124,8 @@ class ReferencePart:
         name = ""
         for field in fields:
             with part_of_value(field):
-                key, found, text = field.partition("=")
-                if not found or not key:
+                key, separator, text = field.partition("=")
+                if not separator or not key:
                     raise BadValue(f"invalid field '{field}' must be a key=value pair")
                 if key.lower() in ("source", "src"):
                     name = text
@@ -157,24 +159,24 @@ class ReferencePart:
             fields.append(f"mode=0{file['Mode']:o}")
         return write_record(fields) if len(fields) > 1 or "=" in name or "," in name else name
 
-    def create(self, build: Build, given: Given) -> None:
-        self._add(build, given[self.flag])
+    def create(self, build: Build, flag_values: FlagValues) -> None:
+        self._add(build, flag_values[self.flag])
 
-    def update(self, build: Build, given: Given) -> None:
+    def update(self, build: Build, flag_values: FlagValues) -> None:
         """Takes out by name, then adds. A config that a credential spec needs stays."""
-        gone = given.get(f"{self.flag}-rm", ())
+        removed = flag_values.get(f"{self.flag}-rm", ())
         before = build.container.get(self._field) or ()
-        kept = [ref for ref in before if ref.get(self.name) not in gone or ref.get("Runtime") is not None]
+        kept = [ref for ref in before if ref.get(self.name) not in removed or ref.get("Runtime") is not None]
         assign(build.container, self._field, kept)
-        self._add(build, given.get(f"{self.flag}-add", ()))
+        self._add(build, flag_values.get(f"{self.flag}-add", ()))
 
     def _add(self, build: Build, references: Sequence[Any]) -> None:
         files = [reference["File"]["Name"] for reference in references]
         for i, reference in enumerate(references):
             if files[i] in files[:i]:
                 name = reference[self.name]
-                sentence = f"duplicate {self.flag} target for {name} not allowed"
-                raise refuse(sentence, self.flag, f"another target, as source={name},target=NAME")
+                message = f"duplicate {self.flag} target for {name} not allowed"
+                raise refuse(message, self.flag, f"another target, as source={name},target=NAME")
         pending = build.references[self.flag]
         # Before those of a credential spec, which are looked up last.
         at = sum(1 for reference in pending if "Runtime" not in reference)
@@ -182,8 +184,8 @@ class ReferencePart:
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         """Leaves out the config of a credential spec, which comes with that."""
-        found = nested(spec, *CONTAINER, self._field) or ()
-        return {self.flag: [self.show(reference) for reference in found if reference.get("File") is not None]}
+        references = nested(spec, *CONTAINER, self._field) or ()
+        return {self.flag: [self.show(reference) for reference in references if reference.get("File") is not None]}
 
 
 SECRETS = ReferencePart("secret")

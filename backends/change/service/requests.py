@@ -44,17 +44,17 @@ class ServiceScale(Request):
 
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
-        found: list[tuple[str, int]] = []
+        counts: list[tuple[str, int]] = []
         for text in arguments:
             name, _, count = text.partition("=")
             if not name or not count:
                 raise refuse(f"invalid scale specifier '{text}'.", "SERVICE", "SERVICE=REPLICAS")
             try:
-                found.append((name, parse_uint(count, based=False)))
+                counts.append((name, parse_uint(count, based=False)))
             except BadValue as error:
-                sentence = f"{name}: invalid replicas value {count}: {error}"
-                raise refuse(sentence, "SERVICE", "SERVICE=REPLICAS, such as web=5") from None
-        return cls(replicas=tuple(found), options=options)
+                message = f"{name}: invalid replicas value {count}: {error}"
+                raise refuse(message, "SERVICE", "SERVICE=REPLICAS, such as web=5") from None
+        return cls(replicas=tuple(counts), options=options)
 
     @property
     def arguments(self) -> tuple[str, ...]:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from backends.change.cli.flags import Source
+from backends.change.plan_summary import UNDO_RECREATE, Undo
 from backends.change.request import Request
 from backends.change.service import check, compile, plan
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import replicas
 from backends.change.steps import Compiled, removes
-from backends.change.story import ANEW, Undo
 from backends.change.verb import Verb
 from backends.model import Kind
 from backends.state.wording import short_image
@@ -17,7 +17,7 @@ _SERVICE = (Source.SERVICE,)
 _TASKS = frozenset({Kind.TASK})
 
 
-def _goes_on(request: Request) -> bool:
+def _waits_for_convergence(request: Request) -> bool:
     return not request.options.flag("detach")
 
 
@@ -46,7 +46,7 @@ VERBS = (
         (Source.IMAGE, Source.NONE),
         check=check.create,
         undo=plan.undo_create,
-        goes_on=_goes_on,
+        is_watched=_waits_for_convergence,
         done="created",
         interspersed=False,
     ),
@@ -61,7 +61,7 @@ VERBS = (
         undo=plan.undo_update,
         after=plan.after_update,
         needs=_TASKS,
-        goes_on=_goes_on,
+        is_watched=_waits_for_convergence,
         done=_updated,
     ),
     Verb(
@@ -74,7 +74,7 @@ VERBS = (
         check=check.scale,
         undo=plan.undo_scale,
         needs=_TASKS,
-        goes_on=_goes_on,
+        is_watched=_waits_for_convergence,
         done=_scaled,
     ),
     Verb(
@@ -87,7 +87,7 @@ VERBS = (
         check=check.rollback,
         undo=plan.undo_rollback,
         needs=_TASKS,
-        goes_on=_goes_on,
+        is_watched=_waits_for_convergence,
         done="rolled back",
         since="1.31",
     ),
@@ -99,7 +99,7 @@ VERBS = (
         "SERVICE [SERVICE...]",
         _SERVICE,
         check=check.remove,
-        undo=lambda *_: Undo(note=ANEW),
+        undo=lambda *_: Undo(note=UNDO_RECREATE),
         needs=_TASKS,
         done="removed",
     ),

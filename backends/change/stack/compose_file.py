@@ -10,8 +10,8 @@ from pathlib import Path
 
 import yaml
 
-from backends.change.cli.flag_error import FilePlace, FlagError, meant
-from backends.redaction import HIDDEN, is_secret_name, redacted_text, redacted_value, redacted_words
+from backends.change.cli.flag_error import FilePosition, FlagError, did_you_mean
+from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 from backends.state.wording import listing
 
 #: Messages, and what their groups name: ``path`` is a dotted path, ``key`` and ``value`` stand below it, ``field`` is
@@ -45,7 +45,7 @@ _ESCAPE_DOLLAR = "write $$ for a literal $, in quotes too"
 _KEY = re.compile(r"""(?<![\w.-])([\w.-]++)["']?: """)
 _BLOCK_KEY = re.compile(r"""(?P<indent>[ -]*+)["']?(?P<name>[\w.-]++)["']?: ++[|>]""")
 #: Messages about a value that may have come out of variables.
-_OF_VALUE = re.compile(r"""invalid image reference|Does not match format|parsing its value|invalid size: ''""")
+_VALUE_ERROR = re.compile(r"""invalid image reference|Does not match format|parsing its value|invalid size: ''""")
 #: Keys of a service, for the one that was meant.
 _SERVICE_KEYS = (
     *("build", "cap_add", "cap_drop", "command", "configs", "container_name", "credential_spec", "depends_on"),
@@ -69,15 +69,15 @@ class ComposeFile:
     path: str
     text: str
 
-    def place(self, node: yaml.Node) -> FilePlace:
+    def position(self, node: yaml.Node) -> FilePosition:
         """The place of a part of it."""
         return self.at(node.start_mark.line + 1, node.start_mark.column)
 
-    def at(self, line: int, column: int = 0) -> FilePlace:
+    def at(self, line: int, column: int = 0) -> FilePosition:
         """The place of a line, counted from 1."""
         shown = _without_secret_blocks(self.text.splitlines())
         lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in shown)
-        return FilePlace(self.path, max(1, min(line, len(lines))), min(column, _MAX_SHOWN), lines)
+        return FilePosition(self.path, max(1, min(line, len(lines))), min(column, _MAX_SHOWN), lines)
 
 
 def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
@@ -93,7 +93,7 @@ def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
         yield line
 
 
-def explained(message: str, files: Sequence[ComposeFile]) -> FlagError:
+def locate_cli_error(message: str, files: Sequence[ComposeFile]) -> FlagError:
     """An error of the docker CLI in its own words, with its line in the first file that has it."""
     text = " ".join(message.split()).removeprefix("Error: ")
     if len(text) > _MAX_SHOWN:
@@ -105,36 +105,38 @@ def explained(message: str, files: Sequence[ComposeFile]) -> FlagError:
             # Its place is exact; the CLI's line may be one off.
             mark = error.problem_mark or error.context_mark
             if mark is not None and "yaml" in text:
-                place = file.at(mark.line + 1, mark.column)
-                sentence, instead = _unquoted_secret(place) or (_words(text), _syntax(error, file))
-                return FlagError(sentence, "compose-file", instead=instead, file=place)
+                position = file.at(mark.line + 1, mark.column)
+                summary, instead = _unquoted_secret(position) or (_clean_message(text), _syntax(error, file))
+                return FlagError(summary, "compose-file", instead=instead, file=position)
             continue
         except yaml.YAMLError:
             continue
         if bad_dollar := _dollar_in_secret(text, root, file):
             return bad_dollar
         for pattern in _MESSAGES:
-            found = re.search(pattern, text)
-            if found is None or root is None:
+            match = re.search(pattern, text)
+            if match is None or root is None:
                 continue
-            named = {name: value for name, value in found.groupdict().items() if value is not None}
+            named = {name: value for name, value in match.groupdict().items() if value is not None}
             node = _node(root, named, file)
             if node is not None:
-                return FlagError(_words(text), "compose-file", instead=_instead(named, text), file=file.place(node))
+                return FlagError(
+                    _clean_message(text), "compose-file", instead=_hint(named, text), file=file.position(node)
+                )
             if "line" in named:
-                return FlagError(_words(text), "compose-file", file=file.at(int(named["line"])))
-    return FlagError(_words(text), "compose-file", instead=_instead({}, text))
+                return FlagError(_clean_message(text), "compose-file", file=file.at(int(named["line"])))
+    return FlagError(_clean_message(text), "compose-file", instead=_hint({}, text))
 
 
-def _unquoted_secret(place: FilePlace) -> tuple[str, str] | None:
+def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
     """Message and fix for a syntax error within a secret, of which the CLI's message may repeat a part."""
-    line = place.text[place.line - 1] if place.text else ""
-    before = line[: place.column]
+    line = position.text[position.line - 1] if position.text else ""
+    before = line[: position.column]
     if redacted_text(f"{before}x").endswith("x"):
         return None
     keys = [key[1] for key in _KEY.finditer(redacted_text(f"{before}x"))]
     subject = f"The value of {keys[-1]}" if keys else "This value"
-    if line.startswith("*", place.column):
+    if line.startswith("*", position.column):
         return f"{subject} begins with *, but no anchor has that name", "put it in single quotes if it is no alias"
     return f"{subject} is not valid YAML", "put it in single quotes"
 
@@ -147,8 +149,8 @@ def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -
     section, name = _follow(root, quoted["path"])
     for key, node, shown in _values(section, name.value if isinstance(name.value, str) else ""):
         if shown != node.value and "$" in _VARIABLE.sub(lambda use: "" if _is_complete(use) else "$", node.value):
-            sentence = f"The value of {key} has a $ that starts no variable"
-            return FlagError(sentence, "compose-file", instead=_ESCAPE_DOLLAR, file=file.place(node))
+            text = f"The value of {key} has a $ that starts no variable"
+            return FlagError(text, "compose-file", instead=_ESCAPE_DOLLAR, file=file.position(node))
     return None
 
 
@@ -165,7 +167,7 @@ def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.S
             yield from _values(value, name.value if isinstance(name.value, str) else key)
     elif node is not None:
         words = [item.value if isinstance(item, yaml.ScalarNode) else "" for item in node.value]
-        for item, shown in zip(node.value, redacted_words(words), strict=True):
+        for item, shown in zip(node.value, redacted_arguments(words), strict=True):
             if isinstance(item, yaml.ScalarNode):
                 name = re.match(r"\w[\w.-]*+(?==)", shown)
                 yield name[0] if name else key, item, shown
@@ -173,22 +175,22 @@ def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.S
                 yield from _values(item, key)
 
 
-def without_variables(wrong: FlagError, environ: Mapping[str, str]) -> FlagError:
+def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> FlagError:
     """An error of a value that lacks its variables says so: the CLI tells only what became of it."""
-    asked = _REQUIRED.search(wrong.sentence)
-    names = [asked[1]] if asked else []
-    if not asked and wrong.file is not None and _OF_VALUE.search(wrong.sentence):
-        found = _VARIABLE.finditer(wrong.file.text[wrong.file.line - 1])
-        names = [name for one in found if (name := one["bare"] or one["name"]) and not one["more"]]
+    required = _REQUIRED.search(error.message)
+    names = [required[1]] if required else []
+    if not required and error.file is not None and _VALUE_ERROR.search(error.message):
+        uses = _VARIABLE.finditer(error.file.text[error.file.line - 1])
+        names = [name for one in uses if (name := one["bare"] or one["name"]) and not one["more"]]
         names = [name for name in dict.fromkeys(names) if not environ.get(name)]
     if not names:
-        return wrong
+        return error
     how = "empty" if all(name in environ for name in names) else "not set"
-    sentence = f"{listing(names)} {'is' if len(names) == 1 else 'are'} {how}"
-    return replace(wrong, sentence=sentence, instead=asked[2] if asked else "")
+    message = f"{listing(names)} {'is' if len(names) == 1 else 'are'} {how}"
+    return replace(error, message=message, instead=required[2] if required else "")
 
 
-def _words(text: str) -> str:
+def _clean_message(text: str) -> str:
     """The message without what its place says already."""
     text = re.sub(r"^(?:failed to parse \S+: |yaml: |line \d+: |decoding failed due to .*?: )+", "", text)
     text = re.sub(r"rpc error: code = \w+ desc = ", "", text)
@@ -206,10 +208,10 @@ def _syntax(error: yaml.MarkedYAMLError, file: ComposeFile) -> str:
     return "the file ends too early" if at_end else ""
 
 
-def _instead(named: Mapping[str, str], text: str) -> str:
+def _hint(named: Mapping[str, str], text: str) -> str:
     """What would be right."""
     if "key" in named and "Additional property" in text:
-        near = meant(named["key"], _SERVICE_KEYS if "path" in named else _TOP_KEYS)
+        near = did_you_mean(named["key"], _SERVICE_KEYS if "path" in named else _TOP_KEYS)
         return near if near.startswith("did") else "leave it out: docker stack does not know it"
     if "undefined" in text:
         return f"declare {named['value']} at the end of the file"
@@ -248,8 +250,8 @@ def _pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]
     yield from ((key, value) for key, value in node.value if isinstance(key.value, str) and key.value != "<<")
     for key, value in node.value:
         if key.value == "<<":
-            for one in value.value if isinstance(value, yaml.SequenceNode) else [value]:
-                yield from _pairs(one)
+            for source in value.value if isinstance(value, yaml.SequenceNode) else [value]:
+                yield from _pairs(source)
 
 
 def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
@@ -284,20 +286,20 @@ def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
     if isinstance(node, yaml.ScalarNode):
         yield node
     elif node is not None:
-        for one in node.value:
-            for part in one if isinstance(one, tuple) else (one,):
+        for child in node.value:
+            for part in child if isinstance(child, tuple) else (child,):
                 yield from _scalars(part)
 
 
-def silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
+def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     """Sentences on variables that are not set, and on empty values that the CLI fills from our environment."""
-    warnings = list(islice(_silent_values(file, environ), _MAX_WARNINGS + 1))
+    warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]
     if len(warnings) > _MAX_WARNINGS:
         yield "More variables are not set or are filled in."
 
 
-def _silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
+def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     root, lines = _root(file), file.text.splitlines()
     # Keys and comments have no variables; an alias is the same node again.
     values: dict[yaml.ScalarNode, tuple[str, str]] = {}
@@ -326,8 +328,8 @@ def _silent_values(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[st
                 yield f"Line {number + 1}: {problem}; {_ESCAPE_DOLLAR}."
     for service, name, entry in _empty_variables(root):
         if environ.get(name):
-            place = f"Line {entry.start_mark.line + 1}: {name} of {service}"
-            yield f"{place} is empty: docker fills in your own variable of that name."
+            subject = f"Line {entry.start_mark.line + 1}: {name} of {service}"
+            yield f"{subject} is empty: docker fills in your own variable of that name."
 
 
 def _empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.Node]]:

@@ -62,9 +62,9 @@ def check_referenced_files(file: ComposeFile, folder: str) -> None:
             device = stat.S_ISBLK(info.st_mode) or stat.S_ISCHR(info.st_mode)
             if info.st_size > MAX_FILE_BYTES or (device and not os.path.samefile(path, os.devnull)):
                 limit = f"{MAX_FILE_BYTES >> 20} MiB"
-                sentence = f"{node.value} is {'a device' if device else f'larger than {limit}'}"
+                message = f"{node.value} is {'a device' if device else f'larger than {limit}'}"
                 instead = f"name a file of at most {limit}"
-                raise BadCommand(FlagError(sentence, "compose-file", instead=instead, file=file.place(node)))
+                raise BadCommand(FlagError(message, "compose-file", instead=instead, file=file.position(node)))
 
 
 def _measure(file: ComposeFile, environ: Mapping[str, str]) -> None:
@@ -112,10 +112,10 @@ def _check_totals(file: ComposeFile, event: yaml.Event, total: _Extent, depth: i
         raise _refusal(file, event.start_mark, *_TOO_DEEP)
     if total.nodes > MAX_NODES or total.size > MAX_EXPANDED_BYTES:
         limit = f"{MAX_NODES:,} keys and values" if total.nodes > MAX_NODES else f"{MAX_EXPANDED_BYTES >> 20} MiB"
-        sentence = f"With its aliases expanded, the file has more than {limit}"
-        raise _refusal(file, event.start_mark, sentence, "use fewer aliases, or split the stack")
+        message = f"With its aliases expanded, the file has more than {limit}"
+        raise _refusal(file, event.start_mark, message, "use fewer aliases, or split the stack")
 
 
-def _refusal(file: ComposeFile, mark: Any, sentence: str, instead: str) -> BadCommand:
-    place = file.at(mark.line + 1, mark.column) if mark is not None else None
-    return BadCommand(FlagError(sentence, "compose-file", instead=instead, file=place))
+def _refusal(file: ComposeFile, mark: Any, message: str, instead: str) -> BadCommand:
+    position = file.at(mark.line + 1, mark.column) if mark is not None else None
+    return BadCommand(FlagError(message, "compose-file", instead=instead, file=position))

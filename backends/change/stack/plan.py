@@ -5,68 +5,72 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, Several
-from backends.change.service.changes import changed_values, changes, reordered_values, words
+from backends.change.service.changes import changed_values, changes, path_label, reordered_values
 from backends.change.service.check import subject
 from backends.change.service.edit import network_names
 from backends.change.service.old_engines import ignored_settings
-from backends.change.service.plan import tasks_of
+from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceRemove, ServiceRollback
 from backends.change.spec import as_object
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.steps import ApiCall, Compiled, SpecChange
-from backends.change.story import Fate, ServiceFate, Story, Undo
 from backends.model import Service, Snapshot
 from backends.state.wording import listing, plural
 
 
-def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``stack deploy``."""
     title = f"Deploy {request.name}"
     if compiled is None:
         file = listing(request.options.values("compose-file"))
-        return Story(title, (f"Compares {request.name} with {file}, and shows what would change.",))
-    fates = tuple(_fates(request, snapshot, compiled))
+        return PlanSummary(title, (f"Compares {request.name} with {file}, and shows what would change.",))
+    outcomes = tuple(_outcomes(request, snapshot, compiled))
     undone = {service.id for service in snapshot.services.values() if service.is_rolled_back}
     lost = [
-        f"{words(path)} of {t.name}{' (rolled back)' * (t.id in undone)}"
+        f"{path_label(path)} of {t.name}{' (rolled back)' * (t.id in undone)}"
         for t in compiled.targets
-        for path in sorted(t.by_hand)
+        for path in sorted(t.manual_changes)
     ]
     drift = (
         f"{plural(len(lost), 'value')} changed since the last deploy from here {'is' if len(lost) == 1 else 'are'} "
         f"lost: {listing(lost)}."
     )
-    know = [drift] if lost else []
+    cautions = [drift] if lost else []
     specs = [as_object(step.body) for step in compiled.writes if step.path == "/services/create"]
     specs += [as_object(t.after) for t in compiled.targets if t.kind == "service"]
-    know += [text for spec in specs for text in ignored_settings(spec, subject(spec).service, snapshot)]
-    made = [_thing(step) for step in compiled.writes if step.makes and step.path != "/services/create"]
+    cautions += [text for spec in specs for text in ignored_settings(spec, subject(spec).service, snapshot)]
+    created = [
+        _object_name(step) for step in compiled.writes if step.id_placeholder and step.path != "/services/create"
+    ]
     updated = [f"{t.kind} {t.name}" for t in compiled.targets if t.kind != "service"]
-    facts = [("creates", listing(made, 8))] if made else []
+    facts = [("creates", listing(created, 8))] if created else []
     facts += [("labels", listing(updated, 8))] if updated else []
-    counts = {fate: [one for one in fates if one.fate is fate] for fate in Fate}
+    counts = {fate: [one for one in outcomes if one.action is fate] for fate in DeployAction}
     # The docker CLI prints this for each service, and gives us nothing but the text.
     notes = tuple(dict.fromkeys(text for text in compiled.warnings if "could not be accessed on a registry" in text))
     if not compiled.writes:
-        return Story(title, (f"{request.name} {deployed(request, compiled)}.",), services=fates, footnotes=notes)
-    told = ", ".join(f"{len(found)} {fate}" for fate, found in counts.items() if found)
-    stops = sum(one.stops for one in fates)
+        return PlanSummary(
+            title, (f"{request.name} {deployed(request, compiled)}.",), services=outcomes, footnotes=notes
+        )
+    totals = ", ".join(f"{len(group)} {fate}" for fate, group in counts.items() if group)
+    stops = sum(one.stops for one in outcomes)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
     otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is touched."
     scaled_to_0 = [e.name for e in compiled.effects if (e.action, e.kind, e.note) == (Action.STOP, "service", "")]
     outage = f" No task of {listing(scaled_to_0)} is left." if scaled_to_0 else ""
-    return Story(
+    return PlanSummary(
         title,
         (
             f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise,
-            f"Services: {told}." if told else "No service changes.",
+            f"Services: {totals}." if totals else "No service changes.",
         ),
-        know=tuple(know),
+        cautions=tuple(cautions),
         facts=tuple(facts),
-        services=fates,
+        services=outcomes,
         footnotes=notes,
     )
 
@@ -81,31 +85,36 @@ def deployed(request: StackDeploy, compiled: Compiled) -> str:
     return f"stays as it is: Docker does not apply the file to the existing {names}"
 
 
-def _fates(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceFate]:
+def _outcomes(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceChange]:
     """What becomes of each service. One that no write is for is left alone: it is as the file says, or not in it."""
-    known = {s.id: s for s in snapshot.services.values() if s.stack == request.name}
+    remaining = {s.id: s for s in snapshot.services.values() if s.stack == request.name}
     for step in compiled.writes:
-        service = known.pop(step.path.split("/")[2], None) if step.method == "DELETE" else None
+        service = remaining.pop(step.path.split("/")[2], None) if step.method == "DELETE" else None
         if service is not None:
             counts = task_counts(step.effects)
-            yield ServiceFate(service.name, Fate.REMOVED, task_summary(counts) or "no task runs", counts.total())
+            yield ServiceChange(
+                service.name, DeployAction.REMOVED, task_summary(counts) or "no task runs", counts.total()
+            )
     for target in compiled.targets:
         if target.kind == "service":
-            yield _changed(target, known.pop(target.id, None), compiled, snapshot)
+            yield _changed(target, remaining.pop(target.id, None), compiled, snapshot)
     for step in compiled.writes:
         if step.path == "/services/create":
             starts = task_summary(task_counts(step.effects)) or "no task starts"
-            yield ServiceFate(str(as_object(step.body).get("Name")), Fate.CREATED, starts)
-    for service in sorted(known.values(), key=lambda one: one.name):
-        yield ServiceFate(service.name, Fate.LEFT, "not written")
+            yield ServiceChange(str(as_object(step.body).get("Name")), DeployAction.CREATED, starts)
+    for service in sorted(remaining.values(), key=lambda one: one.name):
+        yield ServiceChange(service.name, DeployAction.UNCHANGED, "not written")
 
 
-def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceFate:
+def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceChange:
     before, after = as_object(target.before), as_object(target.after)
-    found = changes(before, after)
+    field_changes = changes(before, after)
     # A value that only follows from others is in no row.
-    shown = {change.what(network_names(snapshot)): change.path in target.by_hand for change in found}
-    values = [replace(v, by_hand=shown.get(v.what, False)) for v in changed_values(found, network_names(snapshot))]
+    shown = {change.label(network_names(snapshot)): change.path in target.manual_changes for change in field_changes}
+    values = [
+        replace(v, manually_changed=shown.get(v.what, False))
+        for v in changed_values(field_changes, network_names(snapshot))
+    ]
     values += reordered_values(before, after)
     counts = task_counts(compiled.effects, target.name)
     summary = task_summary(counts) or (
@@ -113,10 +122,12 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     )
     if service is not None and service.is_job:
         summary = f"runs again: {summary}"
-    return ServiceFate(target.name, Fate.CHANGED, summary, counts.total() - counts[Action.START], tuple(values))
+    return ServiceChange(
+        target.name, DeployAction.CHANGED, summary, counts.total() - counts[Action.START], tuple(values)
+    )
 
 
-def _thing(step: ApiCall) -> str:
+def _object_name(step: ApiCall) -> str:
     return f"{step.path.split('/')[1].removesuffix('s')} {as_object(step.body).get('Name', '')}"
 
 
@@ -124,33 +135,33 @@ def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) ->
     """Rolls the changed services back; removes a stack that was not there."""
     if request.name not in snapshot.stacks:
         return Undo(StackRemove(names=(request.name,)))
-    back: list[Request] = [ServiceRollback(name=t.name) for t in compiled.changed if t.kind == "service"]
-    made = [str(as_object(step.body)["Name"]) for step in compiled.writes if step.path == "/services/create"]
-    back += [ServiceRemove(names=tuple(made))] if made else []
-    gone = any(step.method == "DELETE" for step in compiled.writes)
-    note = "what is removed comes back with the file that had it" if gone else ""
-    if not back:
+    undo_requests: list[Request] = [ServiceRollback(name=t.name) for t in compiled.changed if t.kind == "service"]
+    created = [str(as_object(step.body)["Name"]) for step in compiled.writes if step.path == "/services/create"]
+    undo_requests += [ServiceRemove(names=tuple(created))] if created else []
+    removes = any(step.method == "DELETE" for step in compiled.writes)
+    note = "what is removed comes back with the file that had it" if removes else ""
+    if not undo_requests:
         return Undo(note="none: deploy the previous file")
-    return Undo(back[0] if len(back) == 1 else Several(parts=tuple(back)), note)
+    return Undo(undo_requests[0] if len(undo_requests) == 1 else Several(parts=tuple(undo_requests)), note)
 
 
-def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> Story:
+def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """``stack rm``."""
     names, services = listing(request.names), [s for s in snapshot.services.values() if s.stack in request.names]
-    tasks = sum(tasks_of(service, snapshot) for service in services)
+    tasks = sum(task_count(service, snapshot) for service in services)
     lines = [f"Removes {names} with {plural(len(services), 'service')}, and stops {plural(tasks, 'task')}, for good."]
     kept = {effect.id for effect in compiled.effects if effect.action is Action.KEEP} if compiled else set()
-    goes = [
-        (f"{kind}s", [one.name for one in things.values() if one.stack in request.names and one.id not in kept])
-        for kind, things in (
+    removed = [
+        (f"{kind}s", [one.name for one in objects.values() if one.stack in request.names and one.id not in kept])
+        for kind, objects in (
             ("service", snapshot.services),
             ("network", snapshot.networks),
             ("secret", snapshot.secrets),
             ("config", snapshot.configs),
         )
     ]
-    facts = [(word, listing(sorted(found), 8)) for word, found in goes if found]
+    facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed if object_names]
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(("stays", f"volume {listing(volumes)}, on its nodes" if volumes else "what other stacks and you made"))
-    know = ("The content of its secrets cannot be read back.",) if dict(goes)["secrets"] else ()
-    return Story(f"Remove {names}", tuple(lines), know=know, facts=tuple(facts))
+    notes = ("The content of its secrets cannot be read back.",) if dict(removed)["secrets"] else ()
+    return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts))

@@ -11,16 +11,16 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from backends.api import Json
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.errors import ApiError, BackendError
 from backends.transport.base import PrivateDirectory
 
 #: Variables that would lead the CLI elsewhere, or make it look for certificates.
-_MISLEADING = ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
+_CONNECTION_VARIABLES = ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class CliRequest:
     """A request of the docker CLI."""
 
     method: str
@@ -31,7 +31,7 @@ class Asked:
     """Registry credentials."""
 
 
-Answer = Callable[[Asked], Awaitable[Json]]
+CliHandler = Callable[[CliRequest], Awaitable[Json]]
 """Answers a request; raises ``BackendError``."""
 
 
@@ -40,17 +40,17 @@ class CliResult:
     """How a run of the docker CLI ended."""
 
     code: int
-    said: str
+    stderr: str
     """What it wrote as errors and warnings."""
 
 
-def docker_cli(around: Surroundings) -> str:
+def docker_cli(env: CommandEnvironment) -> str:
     """The path of the docker CLI; empty where there is none."""
-    return shutil.which("docker", path=around.environ.get("PATH", "")) or ""
+    return shutil.which("docker", path=env.environ.get("PATH", "")) or ""
 
 
 async def run_docker(
-    cli: str, words: Sequence[str], answer: Answer, around: Surroundings, api_version: str, given: bytes = b""
+    cli: str, args: Sequence[str], handler: CliHandler, env: CommandEnvironment, api_version: str, stdin: bytes = b""
 ) -> CliResult:
     """Runs a docker command whose requests ``answer`` gets; ``given`` is its standard input. The command ends with this
     call, and its socket is removed. Raises the ``BackendError`` that ``answer`` could not give as an engine's answer,
@@ -59,7 +59,7 @@ async def run_docker(
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            writer.write(await _reply(reader, answer, api_version, failed))
+            writer.write(await _reply(reader, handler, api_version, failed))
             await writer.drain()
         except (asyncio.IncompleteReadError, ConnectionError):
             pass  # the CLI has ended, or keeps a connection that it does not need
@@ -69,21 +69,21 @@ async def run_docker(
     folder = PrivateDirectory()
     try:
         path = folder.socket("docker.sock")
-        kept = {name: value for name, value in around.environ.items() if name not in _MISLEADING}
+        child_env = {name: value for name, value in env.environ.items() if name not in _CONNECTION_VARIABLES}
         pipe = asyncio.subprocess.PIPE
         server = await asyncio.start_unix_server(serve, path)
         try:
             process = await asyncio.create_subprocess_exec(
                 cli,
-                *words,
+                *args,
                 stdin=pipe,
                 stdout=asyncio.subprocess.DEVNULL,
                 stderr=pipe,
-                cwd=around.folder or None,
-                env={**kept, "DOCKER_HOST": f"unix://{path}"},
+                cwd=env.folder or None,
+                env={**child_env, "DOCKER_HOST": f"unix://{path}"},
             )
             try:
-                _, said = await process.communicate(given)
+                _, stderr = await process.communicate(stdin)
             finally:
                 with contextlib.suppress(ProcessLookupError):
                     process.kill()
@@ -94,10 +94,12 @@ async def run_docker(
         folder.remove()
     if failed:
         raise failed[0]
-    return CliResult(process.returncode or 0, said.decode(errors="replace").replace(path, "the engine"))
+    return CliResult(process.returncode or 0, stderr.decode(errors="replace").replace(path, "the engine"))
 
 
-async def _reply(reader: asyncio.StreamReader, answer: Answer, api_version: str, failed: list[BackendError]) -> bytes:
+async def _reply(
+    reader: asyncio.StreamReader, handler: CliHandler, api_version: str, failed: list[BackendError]
+) -> bytes:
     """Reads one request and answers it; the connection ends with it."""
     head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1")
     first, *lines = head.splitlines()
@@ -109,13 +111,13 @@ async def _reply(reader: asyncio.StreamReader, answer: Answer, api_version: str,
         return _http(200, "OK" if method == "GET" else None, api_version)
     auth = {"X-Registry-Auth": headers["x-registry-auth"]} if "x-registry-auth" in headers else {}
     try:
-        found = await answer(Asked(method, path, json.loads(body) if body else None, auth))
+        response = await handler(CliRequest(method, path, json.loads(body) if body else None, auth))
     except ApiError as error:
         return _http(error.status, {"message": error.original})
     except BackendError as error:
         failed.append(error)
         return _http(503, {"message": str(error)})
-    return _http(204 if found is None else 201 if path.endswith("/create") else 200, found)
+    return _http(204 if response is None else 201 if path.endswith("/create") else 200, response)
 
 
 async def _body(reader: asyncio.StreamReader, headers: Mapping[str, str]) -> bytes:

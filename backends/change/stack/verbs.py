@@ -7,19 +7,19 @@ from collections.abc import Iterator
 from backends.change.cli.flags import Source
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_name
+from backends.change.plan_summary import Undo
 from backends.change.stack import compile, plan
 from backends.change.stack.requests import StackDeploy, StackRemove
-from backends.change.story import Undo
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
 from backends.state.wording import listing
 
 
-def _check_there(request: StackRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
+def _check_exists(request: StackRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     for name in request.names if Kind.SERVICE in snapshot.listed else ():
         if name not in snapshot.stacks:
-            known = listing(sorted(snapshot.stacks), 6)
-            yield error(f"Nothing found in stack: {name}", "STACK", known and f"one of {known}")
+            stack_names = listing(sorted(snapshot.stacks), 6)
+            yield error(f"Nothing found in stack: {name}", "STACK", stack_names and f"one of {stack_names}")
 
 
 def _check_file(request: StackDeploy, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -39,7 +39,7 @@ VERBS = (
         check=_check_file,
         undo=plan.undo_deploy,
         needs=frozenset({Kind.SERVICE, Kind.TASK}),
-        goes_on=lambda request: not request.options.flag("detach"),
+        is_watched=lambda request: not request.options.flag("detach"),
         done=plan.deployed,
         remember=compile.remember,
         since="1.25",
@@ -51,7 +51,7 @@ VERBS = (
         plan.remove,
         "STACK [STACK...]",
         (Source.STACK,),
-        check=_check_there,
+        check=_check_exists,
         undo=lambda *_: Undo(note="none: deploy its file again"),
         needs=frozenset({Kind.SERVICE, Kind.TASK, Kind.SECRET, Kind.CONFIG}),
         done="removed",

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from backends.change.diagnostic import Diagnostic, error, note, warning
 from backends.change.network import subnets
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
 from backends.change.swarm.requests import SwarmInit, SwarmJoin, SwarmLeave, SwarmUpdate
 from backends.change.verb import CheckContext
 from backends.model import Snapshot
@@ -37,29 +37,29 @@ def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
     if snapshot.in_swarm and leave:
         yield error("This node is already part of a swarm.", "", leave)
     if snapshot.engine is not None and snapshot.engine.live_restore:
-        sentence = "--live-restore daemon configuration is incompatible with swarm mode"
-        yield error(sentence, "", 'take "live-restore" out of daemon.json and restart the engine')
+        message = "--live-restore daemon configuration is incompatible with swarm mode"
+        yield error(message, "", 'take "live-restore" out of daemon.json and restart the engine')
 
 
-def _pools(request: SwarmInit, routes: Sequence[Route]) -> Iterator[Diagnostic]:
+def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagnostic]:
     options = request.options
-    given = [
+    requested = [
         p for text in options.values("default-addr-pool") for p in SwarmInit.flags["default-addr-pool"].type.parse(text)
     ]
     length = int(options.text("default-addr-pool-mask-length", "24"), 0)
-    for text in given:
+    for text in requested:
         pool = subnets.read(text)
         if pool is not None and (length < pool.prefixlen or length > 29):
-            sentence = f"invalid default-addr-pool-mask-length {length}: networks cut from {text} cannot be that size"
-            yield error(sentence, "default-addr-pool-mask-length", f"{pool.prefixlen} to 29")
-    used = subnets.taken(Snapshot(), routes)
-    for text in given or [subnets.SWARM_POOL[0]]:
+            message = f"invalid default-addr-pool-mask-length {length}: networks cut from {text} cannot be that size"
+            yield error(message, "default-addr-pool-mask-length", f"{pool.prefixlen} to 29")
+    used = subnets.used_subnets(Snapshot(), routes)
+    for text in requested or [subnets.SWARM_POOL[0]]:
         pool = subnets.read(text)
         for other in subnets.overlapping(pool, used) if pool is not None else ():
-            free = listing(subnets.free(used, (("10.0.0.0/8", 16), ("172.16.0.0/12", 16)), 2))
-            which = "The default pool" if not given else "The pool"
+            free = listing(subnets.free_subnets(used, (("10.0.0.0/8", 16), ("172.16.0.0/12", 16)), 2))
+            which = "The default pool" if not requested else "The pool"
             yield warning(
-                f"{which} {text} contains {other.subnet}, {other.what}: overlays may take its addresses.",
+                f"{which} {text} contains {other.subnet}, {other.used_by}: overlays may take its addresses.",
                 "default-addr-pool",
                 f"--default-addr-pool {free}" if free else "a pool that does not overlap",
             )
@@ -73,8 +73,8 @@ def _settings(request: SwarmInit | SwarmUpdate) -> Iterator[Diagnostic]:
     if "dispatcher-heartbeat" in options:
         beat = table["dispatcher-heartbeat"].type.parse(options.text("dispatcher-heartbeat"))
         if beat < 0:
-            sentence = "heartbeat time period cannot be a negative duration"
-            yield error(sentence, "dispatcher-heartbeat", "such as 5s")
+            message = "heartbeat time period cannot be a negative duration"
+            yield error(message, "dispatcher-heartbeat", "such as 5s")
         elif beat < 10**9:
             yield warning("Heartbeats this frequent keep managers busy.", "dispatcher-heartbeat", "such as 5s")
 
@@ -99,5 +99,5 @@ def leave(request: SwarmLeave, snapshot: Snapshot, context: CheckContext) -> Ite
     if snapshot.engine is not None and not snapshot.in_swarm:
         yield error("This node is not part of a swarm.", "")
     elif snapshot.is_manager and not request.options.flag("force"):
-        sentence = "You are attempting to leave the swarm on a node that is participating as a manager."
-        yield error(sentence, "force", "demote it first with docker node demote, or --force")
+        message = "You are attempting to leave the swarm on a node that is participating as a manager."
+        yield error(message, "force", "demote it first with docker node demote, or --force")

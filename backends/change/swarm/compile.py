@@ -5,9 +5,9 @@ from __future__ import annotations
 import copy
 from typing import Any
 
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import FlagTable, OptionSet
-from backends.change.cli.surroundings import Surroundings
 from backends.change.spec import Spec, assign, nested, sub
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult
 from backends.change.swarm.requests import (
@@ -33,12 +33,12 @@ def _availability(options: OptionSet) -> str:
         return ""
     text = options.text("availability")
     if text.lower() not in _AVAILABILITIES:
-        sentence = f'invalid availability "{text}", only active, pause and drain are supported'
-        raise refuse(sentence, "availability", "active, pause or drain")
+        message = f'invalid availability "{text}", only active, pause and drain are supported'
+        raise refuse(message, "availability", "active, pause or drain")
     return text.lower()
 
 
-async def init(request: SwarmInit, recorder: Recorder, around: Surroundings) -> None:
+async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm init``."""
     options, table = request.options, SwarmInit.flags
     spec: Spec = {
@@ -50,7 +50,7 @@ async def init(request: SwarmInit, recorder: Recorder, around: Surroundings) -> 
         "TaskDefaults": {},
         "EncryptionConfig": {"AutoLockManagers": False},
     }
-    _merge(spec, options, table, around)
+    _merge(spec, options, table, env)
     body: Spec = {
         "ListenAddr": _value(table, options, "listen-addr", "0.0.0.0:2377"),
         "AdvertiseAddr": options.text("advertise-addr"),
@@ -68,7 +68,7 @@ async def init(request: SwarmInit, recorder: Recorder, around: Surroundings) -> 
     recorder.write("POST", "/swarm/init", body)
 
 
-def _merge(spec: Spec, options: OptionSet, table: FlagTable, around: Surroundings, ca_cert: str = "") -> None:
+def _merge(spec: Spec, options: OptionSet, table: FlagTable, env: CommandEnvironment, ca_cert: str = "") -> None:
     """Edits a swarm's spec. ``ca_cert`` replaces the certificate of each external CA, where there is one."""
     if "task-history-limit" in options:
         sub(spec, "Orchestration")["TaskHistoryRetentionLimit"] = _value(table, options, "task-history-limit", 5)
@@ -84,17 +84,17 @@ def _merge(spec: Spec, options: OptionSet, table: FlagTable, around: Surrounding
         assign(sub(spec, "CAConfig"), "NodeCertExpiry", _value(table, options, "cert-expiry", 0))
     if "external-ca" in options:
         endpoints = [table["external-ca"].type.parse(text) for text in options.values("external-ca")]
-        sub(spec, "CAConfig")["ExternalCAs"] = [_endpoint(e, around, ca_cert) for e in endpoints]
+        sub(spec, "CAConfig")["ExternalCAs"] = [_endpoint(e, env, ca_cert) for e in endpoints]
 
 
-def _endpoint(endpoint: Spec, around: Surroundings, ca_cert: str) -> Spec:
-    own = _pem(around, str(endpoint["CACert"]), "external-ca") if "CACert" in endpoint else ""
-    found = {"Protocol": endpoint["Protocol"], "URL": endpoint["URL"]}
-    assign(found, "Options", endpoint.get("Options"))
-    return {**found, "CACert": ca_cert or own}
+def _endpoint(endpoint: Spec, env: CommandEnvironment, ca_cert: str) -> Spec:
+    own = _pem(env, str(endpoint["CACert"]), "external-ca") if "CACert" in endpoint else ""
+    spec = {"Protocol": endpoint["Protocol"], "URL": endpoint["URL"]}
+    assign(spec, "Options", endpoint.get("Options"))
+    return {**spec, "CACert": ca_cert or own}
 
 
-async def join(request: SwarmJoin, recorder: Recorder, around: Surroundings) -> None:
+async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm join``."""
     options = request.options
     body: Spec = {
@@ -108,18 +108,18 @@ async def join(request: SwarmJoin, recorder: Recorder, around: Surroundings) -> 
     recorder.write("POST", "/swarm/join", body)
 
 
-async def leave(request: SwarmLeave, recorder: Recorder, around: Surroundings) -> None:
+async def leave(request: SwarmLeave, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm leave``."""
     recorder.write("POST", "/swarm/leave" + ("?force=1" if request.options.flag("force") else ""))
 
 
-async def update(request: SwarmUpdate, recorder: Recorder, around: Surroundings) -> None:
+async def update(request: SwarmUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm update``."""
     if not request.options.items:
         raise refuse("docker swarm update changes nothing without a flag.", "", "such as --task-history-limit 3")
     swarm = await recorder.get("/swarm")
     spec = copy.deepcopy(swarm.get("Spec") or {})
-    _merge(spec, request.options, SwarmUpdate.flags, around, nested(swarm, "TLSInfo", "TrustRoot") or "")
+    _merge(spec, request.options, SwarmUpdate.flags, env, nested(swarm, "TLSInfo", "TrustRoot") or "")
     _update(swarm, spec, recorder)
 
 
@@ -128,7 +128,7 @@ def _update(swarm: Spec, spec: Spec, recorder: Recorder, rotate: str = "") -> No
     recorder.update("swarm", swarm, spec, "swarm", {name: str(name == rotate).lower() for name in names})
 
 
-async def join_token(request: SwarmJoinToken, recorder: Recorder, around: Surroundings) -> None:
+async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm join-token``; without ``--rotate`` it only reads."""
     swarm = await recorder.get("/swarm")
     if not request.options.flag("rotate"):
@@ -137,7 +137,7 @@ async def join_token(request: SwarmJoinToken, recorder: Recorder, around: Surrou
     _update(swarm, copy.deepcopy(swarm.get("Spec") or {}), recorder, rotate)
 
 
-async def unlock(request: SwarmUnlock, recorder: Recorder, around: Surroundings) -> None:
+async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm unlock`` with the key from standard input."""
     info = await recorder.get("/info")
     state = nested(info, "Swarm", "LocalNodeState")
@@ -145,33 +145,33 @@ async def unlock(request: SwarmUnlock, recorder: Recorder, around: Surroundings)
         raise refuse("Error: This node is not part of a swarm")
     if state != "locked":
         raise refuse("Error: swarm is not locked")
-    key = around.read_input().decode("utf-8", "replace").partition("\n")[0].strip()
+    key = env.read_input().decode("utf-8", "replace").partition("\n")[0].strip()
     recorder.write("POST", "/swarm/unlock", {"UnlockKey": key})
 
 
-async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, around: Surroundings) -> None:
+async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm unlock-key``; without ``--rotate`` it only reads."""
     if not request.options.flag("rotate"):
         await recorder.get("/swarm/unlockkey")
         return
     swarm = await recorder.get("/swarm")
     if not nested(swarm, "Spec", "EncryptionConfig", "AutoLockManagers"):
-        sentence = "cannot rotate because autolock is not turned on"
-        raise refuse(sentence, "rotate", "turn it on with docker swarm update --autolock")
+        message = "cannot rotate because autolock is not turned on"
+        raise refuse(message, "rotate", "turn it on with docker swarm update --autolock")
     spec = copy.deepcopy(swarm.get("Spec") or {})
     _update(swarm, spec, recorder, "rotateManagerUnlockKey")
 
 
-async def ca(request: SwarmCa, recorder: Recorder, around: Surroundings) -> None:
+async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> None:
     """``swarm ca``; without ``--rotate`` it only reads."""
     options = request.options
-    cert, key = (_pem(around, options.text(flag), flag) if flag in options else "" for flag in ("ca-cert", "ca-key"))
+    cert, key = (_pem(env, options.text(flag), flag) if flag in options else "" for flag in ("ca-cert", "ca-key"))
     swarm = await recorder.get("/swarm")
     if not options.flag("rotate"):
         for flag in ("ca-cert", "ca-key", "cert-expiry", "external-ca"):
             if flag in options:
-                sentence = f"`--{flag}` flag requires the `--rotate` flag to update the CA"
-                raise refuse(sentence, flag, "add --rotate")
+                message = f"`--{flag}` flag requires the `--rotate` flag to update the CA"
+                raise refuse(message, flag, "add --rotate")
         return
     if "external-ca" in options and "ca-cert" not in options:
         raise refuse(
@@ -181,10 +181,10 @@ async def ca(request: SwarmCa, recorder: Recorder, around: Surroundings) -> None
             "add --ca-cert",
         )
     if "ca-cert" in options and "external-ca" not in options and "ca-key" not in options:
-        sentence = "the --ca-cert flag requires that a --ca-key flag and/or --external-ca flag be provided as well"
-        raise refuse(sentence, "ca-cert", "add --ca-key or --external-ca")
+        message = "the --ca-cert flag requires that a --ca-key flag and/or --external-ca flag be provided as well"
+        raise refuse(message, "ca-cert", "add --ca-key or --external-ca")
     spec = copy.deepcopy(swarm.get("Spec") or {})
-    _merge(spec, options, SwarmCa.flags, around, cert)
+    _merge(spec, options, SwarmCa.flags, env, cert)
     config = sub(spec, "CAConfig")
     assign(config, "SigningCACert", cert)
     assign(config, "SigningCAKey", key)
@@ -193,7 +193,7 @@ async def ca(request: SwarmCa, recorder: Recorder, around: Surroundings) -> None
     _update(swarm, spec, recorder)
 
 
-async def look(step: ApiCall, engine: Lookup) -> WriteResult:
+async def probe(step: ApiCall, engine: Lookup) -> WriteResult:
     """Looks whether this node joined, left or was unlocked."""
     state = nested(await engine.call("GET", "/info"), "Swarm", "LocalNodeState")
     if step.path.startswith("/swarm/leave"):
@@ -203,9 +203,9 @@ async def look(step: ApiCall, engine: Lookup) -> WriteResult:
     return {"active": WriteResult.DONE, "inactive": WriteResult.NOT_YET}.get(str(state), WriteResult.UNSURE)
 
 
-def _pem(around: Surroundings, path: str, flag: str) -> str:
-    content = around.text(path, flag)
+def _pem(env: CommandEnvironment, path: str, flag: str) -> str:
+    content = env.text(path, flag)
     if "-----BEGIN " not in content or "-----END " not in content:
-        sentence = f'invalid argument "{path}" for "--{flag}" flag: file contents must be in PEM format'
-        raise refuse(sentence, flag, "a file that begins with -----BEGIN")
+        message = f'invalid argument "{path}" for "--{flag}" flag: file contents must be in PEM format'
+        raise refuse(message, flag, "a file that begins with -----BEGIN")
     return content

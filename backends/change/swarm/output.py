@@ -11,40 +11,40 @@ from backends.change.swarm.requests import SwarmCa, SwarmInit, SwarmJoin, SwarmJ
 from backends.quoting import command_line
 
 
-async def init(request: SwarmInit, compiled: Compiled, answers: Sequence[Any], engine: Lookup) -> dict[str, str]:
+async def init(request: SwarmInit, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
     """Join lines for both roles, and the unlock key of a swarm that locks."""
-    node = str(answers[-1] or "") if answers else ""
-    found = await _join_lines(node or await _own_node(engine), engine, ("worker", "manager"))
-    return found | (await _unlock_key(engine) if request.options.flag("autolock") else {})
+    node = str(responses[-1] or "") if responses else ""
+    commands = await _join_lines(node or await _own_node(engine), engine, ("worker", "manager"))
+    return commands | (await _unlock_key(engine) if request.options.flag("autolock") else {})
 
 
-async def join(request: SwarmJoin, compiled: Compiled, answers: Sequence[Any], engine: Lookup) -> dict[str, str]:
+async def join(request: SwarmJoin, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
     """The role that the token gave."""
     info = as_object(await engine.call("GET", "/info"))
     return {"role": "manager" if nested(info, "Swarm", "ControlAvailable") else "worker"}
 
 
 async def join_token(
-    request: SwarmJoinToken, compiled: Compiled, answers: Sequence[Any], engine: Lookup
+    request: SwarmJoinToken, compiled: Compiled, responses: Sequence[Any], engine: Lookup
 ) -> dict[str, str]:
     """The join line of a role."""
     return await _join_lines(await _own_node(engine), engine, (request.role,))
 
 
 async def unlock_key(
-    request: SwarmUnlockKey, compiled: Compiled, answers: Sequence[Any], engine: Lookup
+    request: SwarmUnlockKey, compiled: Compiled, responses: Sequence[Any], engine: Lookup
 ) -> dict[str, str]:
     """The unlock key."""
     return await _unlock_key(engine)
 
 
-async def update(request: SwarmUpdate, compiled: Compiled, answers: Sequence[Any], engine: Lookup) -> dict[str, str]:
+async def update(request: SwarmUpdate, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
     """The unlock key of a swarm that locks from now on."""
     before = nested(as_object(compiled.targets[0].before), "EncryptionConfig", "AutoLockManagers")
     return await _unlock_key(engine) if request.options.flag("autolock") and not before else {}
 
 
-async def ca(request: SwarmCa, compiled: Compiled, answers: Sequence[Any], engine: Lookup) -> dict[str, str]:
+async def ca(request: SwarmCa, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
     """The root certificate."""
     swarm = as_object(await engine.call("GET", "/swarm"))
     return {"certificate": str(nested(swarm, "TLSInfo", "TrustRoot") or "")}
@@ -56,9 +56,9 @@ async def _own_node(engine: Lookup) -> str:
 
 async def _join_lines(node: str, engine: Lookup, roles: tuple[str, ...]) -> dict[str, str]:
     """``docker swarm join --token … ADDRESS`` for each role."""
-    found = as_object(await engine.call("GET", f"/nodes/{segment(node)}"))
+    inspected = as_object(await engine.call("GET", f"/nodes/{segment(node)}"))
     swarm = as_object(await engine.call("GET", "/swarm"))
-    address = nested(found, "ManagerStatus", "Addr") or ""
+    address = nested(inspected, "ManagerStatus", "Addr") or ""
     tokens = {role: nested(swarm, "JoinTokens", role.capitalize()) for role in roles}
     return {
         role: command_line("docker swarm join --token", *filter(None, (token, address)))

@@ -20,30 +20,30 @@ _setting = partial(Flag, section=Section.SWARM)
 
 def parse_external_ca(value: str) -> Spec:
     """The endpoint; ``cacert`` is still the path of a file. Raises ``BadValue``."""
-    found: Spec = {}
+    endpoint: Spec = {}
     options: dict[str, str] = {}
     for field in read_record(value):
         with part_of_value(field):
-            _read(found, options, field)
+            _read(endpoint, options, field)
     for key, name in (("Protocol", "protocol"), ("URL", "url")):
-        if key not in found:
+        if key not in endpoint:
             raise BadValue(f"the external-ca option needs a {name}= parameter")
-    return {**found, **({"Options": options} if options else {})}
+    return {**endpoint, **({"Options": options} if options else {})}
 
 
-def _read(found: Spec, options: dict[str, str], field: str) -> None:
-    name, given, text = field.partition("=")
+def _read(endpoint: Spec, options: dict[str, str], field: str) -> None:
+    name, equals, text = field.partition("=")
     key = name.lower()
-    if not given:
+    if not equals:
         raise BadValue(f"invalid field '{field}' must be a key=value pair")
     if key == "protocol":
         if text.lower() != "cfssl":
             raise BadValue(f"unrecognized external CA protocol {text}")
-        found["Protocol"] = "cfssl"
+        endpoint["Protocol"] = "cfssl"
     elif key == "url":
-        found["URL"] = text
+        endpoint["URL"] = text
     elif key == "cacert":
-        found["CACert"] = text
+        endpoint["CACert"] = text
     else:
         options[name] = text
 
@@ -155,7 +155,7 @@ class SwarmJoin(Request):
         (_basic("token", types.STRING, "Token for entry into the swarm", secret=True), *_ADDRESSES, _AVAILABLE)
     )
 
-    places = ("remote",)
+    argument_fields = ("remote",)
     remote: str
 
 
@@ -183,7 +183,7 @@ class SwarmJoinToken(Request):
 
     flags = FlagTable((_basic("rotate", types.BOOL, "Rotate join token"), _ONLY))
 
-    places = ("role",)
+    argument_fields = ("role",)
     role: str
 
     @classmethod

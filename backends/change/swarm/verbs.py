@@ -7,9 +7,9 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli.flags import Source
+from backends.change.plan_summary import UNDO_REJOIN, PlanSummary, Undo
 from backends.change.request import Request
 from backends.change.steps import Compiled
-from backends.change.story import JOIN_ANEW, Story, Undo
 from backends.change.swarm import check, compile, output, plan
 from backends.change.swarm.requests import (
     SwarmCa,
@@ -30,7 +30,7 @@ def _rotated(what: str) -> Callable[[Request, Compiled], str]:
 
 
 #: What all commands have in common that make, change or leave the membership of this engine.
-_OWN: Mapping[str, Any] = MappingProxyType({"look": compile.look, "is_local": lambda *_: True})
+_OWN: Mapping[str, Any] = MappingProxyType({"look": compile.probe, "is_local": lambda *_: True})
 
 VERBS = (
     Verb(
@@ -42,7 +42,7 @@ VERBS = (
         undo=plan.undo_init,
         prints=output.init,
         **_OWN,
-        done=lambda request, _: "goes on with this manager" if plan.is_alone(request) else "started",
+        done=lambda request, _: "goes on with this manager" if plan.forces_new_cluster(request) else "started",
     ),
     Verb(
         SwarmJoin,
@@ -62,7 +62,7 @@ VERBS = (
         compile.leave,
         plan.leave,
         check=check.leave,
-        undo=lambda *_: Undo(note=JOIN_ANEW),
+        undo=lambda *_: Undo(note=UNDO_REJOIN),
         needs=frozenset({Kind.TASK}),
         **_OWN,
         done="left",
@@ -91,7 +91,7 @@ VERBS = (
         SwarmUnlock,
         "swarm unlock",
         compile.unlock,
-        lambda *_: Story("Unlock this manager", ()),
+        lambda *_: PlanSummary("Unlock this manager", ()),
         **_OWN,
         done="unlocked",
     ),

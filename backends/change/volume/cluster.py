@@ -15,7 +15,7 @@ _CHOICES = {
     "type": ("block", "mount"),
 }
 #: Flags that make a volume one of the cluster; the others only add to it.
-_MAKING = (*_CHOICES, "group", "limit-bytes", "required-bytes")
+_TRIGGER_FLAGS = (*_CHOICES, "group", "limit-bytes", "required-bytes")
 
 
 def _flag(name: str, type: types.ValueType, help: str, *, repeatable: bool = False) -> Flag:
@@ -44,7 +44,7 @@ CLUSTER = (
 
 def cluster_spec(options: OptionSet) -> Spec | None:
     """The ``ClusterVolumeSpec`` of a request; ``None`` for a volume of one node."""
-    if not any(name in options for name in _MAKING):
+    if not any(name in options for name in _TRIGGER_FLAGS):
         return None
     text = {name: options.text(name, choices[0]) for name, choices in _CHOICES.items()}
     mode: Spec = {}
@@ -52,14 +52,14 @@ def cluster_spec(options: OptionSet) -> Spec | None:
     assign(mode, "Sharing", text["sharing"])
     if text["type"] in _CHOICES["type"]:
         mode[f"{text['type'].capitalize()}Volume"] = {}
-    places: Spec = {}
+    topology: Spec = {}
     for key, flag in (("Requisite", "topology-required"), ("Preferred", "topology-preferred")):
-        assign(places, key, [{"Segments": mapping(value.split(","))} for value in options.values(flag)])
+        assign(topology, key, [{"Segments": mapping(value.split(","))} for value in options.values(flag)])
     sizes = {
         key: types.BYTES.parse(options.text(flag, "0"))
         for key, flag in (("RequiredBytes", "required-bytes"), ("LimitBytes", "limit-bytes"))
     }
-    spec: Spec = {"AccessMode": mode, "AccessibilityRequirements": places, "CapacityRange": sizes}
+    spec: Spec = {"AccessMode": mode, "AccessibilityRequirements": topology, "CapacityRange": sizes}
     assign(spec, "Group", options.text("group"))
     secrets = sorted(mapping(options.values("secret")).items())
     assign(spec, "Secrets", [{"Key": key, "Secret": secret} for key, secret in secrets])

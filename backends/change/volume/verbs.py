@@ -8,18 +8,18 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli import value_types as types
+from backends.change.cli.environment import CommandEnvironment, newer
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
-from backends.change.cli.surroundings import Surroundings, newer
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.image.plan import on_node
-from backends.change.image.removal import held_by
+from backends.change.image.removal import container_users
 from backends.change.names import find_volume, node_of, not_found
-from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, complete, each, matcher, prunes
+from backends.change.plan_summary import PlanSummary, Undo
+from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, complete, delete_each, matcher, prunes
 from backends.change.request import ManyNamed, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
-from backends.change.story import Story, Undo
 from backends.change.verb import CheckContext, Verb
 from backends.change.volume.cluster import CLUSTER, cluster_spec
 from backends.model import Kind, Snapshot, Volume
@@ -45,7 +45,7 @@ class VolumeCreate(Request):
             *CLUSTER,
         )
     )
-    places = ("name",)
+    argument_fields = ("name",)
     name: str = ""
     """Empty lets the engine choose one."""
 
@@ -95,7 +95,7 @@ class VolumePrune(Prune):
         return super().validate(snapshot)
 
 
-async def _create(request: VolumeCreate, recorder: Recorder, around: Surroundings) -> None:
+async def _create(request: VolumeCreate, recorder: Recorder, env: CommandEnvironment) -> None:
     options = request.options
     body: Spec = {}
     assign(body, "Name", request.name)
@@ -107,17 +107,17 @@ async def _create(request: VolumeCreate, recorder: Recorder, around: Surrounding
 
 
 def _check_create(request: VolumeCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    there = find_volume(snapshot, request.name)
-    if request.name and there is not None and there.node_id in ("", snapshot.node_id):
+    existing = find_volume(snapshot, request.name)
+    if request.name and existing is not None and existing.node_id in ("", snapshot.node_id):
         yield error(f"There is a volume {request.name}{on_node(snapshot)}.", "VOLUME", "another name")
 
 
-def _plan_create(request: VolumeCreate, snapshot: Snapshot, compiled: Compiled | None) -> Story:
+def _plan_create(request: VolumeCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     if cluster_spec(request.options) is not None:
-        return Story(f"Create cluster volume {request.name}", ("The swarm asks its CSI driver for it.",))
+        return PlanSummary(f"Create cluster volume {request.name}", ("The swarm asks its CSI driver for it.",))
     line = "Only tasks on this node find it; on others they get a volume of their own."
     lines = (line,) if on_node(snapshot) else ()
-    return Story(f"Create volume {request.name}{on_node(snapshot)}", lines)
+    return PlanSummary(f"Create volume {request.name}{on_node(snapshot)}", lines)
 
 
 def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -127,18 +127,18 @@ def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckConte
             if (Kind.VOLUME, snapshot.node_id) in snapshot.listed_on and not request.options.flag("force"):
                 yield not_found(snapshot, Kind.VOLUME, name, "VOLUME")
             continue
-        running, stopped = held_by(volume, snapshot)
+        running, stopped = container_users(volume, snapshot)
         if running or stopped:
-            sentence = f"{name} is used by {running or f'{stopped}, stopped'}."
-            yield error(sentence, "VOLUME", "remove the containers first")
+            message = f"{name} is used by {running or f'{stopped}, stopped'}."
+            yield error(message, "VOLUME", "remove the containers first")
         services = [service.name for service in relations(snapshot).users(volume.key).services]
         if services:
             yield warning(f"{listing(services)} mounts {name}: the next task here gets an empty one.", "VOLUME")
 
 
-def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled | None) -> Story:
+def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     lines = [f"The data in {listing(request.names, 100)} is lost."]
-    return Story(f"Remove volume {listing(request.names)}{on_node(snapshot)}", tuple(lines))
+    return PlanSummary(f"Remove volume {listing(request.names)}{on_node(snapshot)}", tuple(lines))
 
 
 def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -146,17 +146,17 @@ def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) 
     if volume is None or (volume.driver == "local" and not volume.options):
         return Undo(note="none: the data is gone")
     # What lies behind a driver or a mount outlives the volume.
-    return Undo(volume_again(volume), "with the data that its driver kept")
+    return Undo(recreate_volume_request(volume), "with the data that its driver kept")
 
 
-def volume_again(volume: Volume, name: str = "") -> VolumeCreate:
+def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:
     """The request that makes such a volume once more."""
-    given = {
+    flag_values = {
         "driver": [volume.driver],
         "opt": [f"{key}={value}" for key, value in volume.options.items()],
         "label": [f"{key}={value}" for key, value in volume.labels.items()],
     }
-    return VolumeCreate(name=name or volume.name, options=OptionSet.of(VolumeCreate.flags, given))
+    return VolumeCreate(name=name or volume.name, options=OptionSet.of(VolumeCreate.flags, flag_values))
 
 
 def _prunes_named(snapshot: Snapshot) -> bool:
@@ -164,7 +164,7 @@ def _prunes_named(snapshot: Snapshot) -> bool:
     return newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else "")
 
 
-def never_pruned(volume: Volume) -> str:
+def prune_exemption(volume: Volume) -> str:
     """Why docker leaves a volume although nothing uses it, as a sentence part; empty where it does not."""
     if volume.driver != "local":
         return f"its driver is {volume.driver}"
@@ -186,19 +186,21 @@ def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
 
 def pruned(request: VolumePrune, snapshot: Snapshot) -> tuple[Volume, ...]:
     """The volumes that a prune removes."""
-    return tuple(volume for volume in _unused(request, snapshot) if not never_pruned(volume))
+    return tuple(volume for volume in _unused(request, snapshot) if not prune_exemption(volume))
 
 
-def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | None) -> Story:
-    gone = pruned(request, snapshot)
-    lines = [f"Removes {volume.name}, and its data." for volume in gone] or ["Nothing to remove."]
-    lines += [f"Keeps {volume.name}: {why}." for volume in _unused(request, snapshot) if (why := never_pruned(volume))]
-    title = f"Remove {plural(len(gone), 'unused volume')}{on_node(snapshot)}"
-    return Story(title, tuple(lines))
+def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    removed = pruned(request, snapshot)
+    lines = [f"Removes {volume.name}, and its data." for volume in removed] or ["Nothing to remove."]
+    lines += [
+        f"Keeps {volume.name}: {why}." for volume in _unused(request, snapshot) if (why := prune_exemption(volume))
+    ]
+    title = f"Remove {plural(len(removed), 'unused volume')}{on_node(snapshot)}"
+    return PlanSummary(title, tuple(lines))
 
 
 #: What all of them have in common.
-_HERE: Mapping[str, Any] = MappingProxyType({"needs": _NEEDS, "alone": True})
+_COMMON: Mapping[str, Any] = MappingProxyType({"needs": _NEEDS, "alone": True})
 
 VERBS = (
     Verb(
@@ -210,7 +212,7 @@ VERBS = (
         check=_check_create,
         undo=lambda request, *_: Undo(VolumeRemove(names=request.arguments)) if request.name else Undo(),
         done="created",
-        **_HERE,
+        **_COMMON,
     ),
     Verb(
         VolumeRemove,
@@ -223,7 +225,7 @@ VERBS = (
         undo=_undo_remove,
         node=lambda request, snapshot: node_of(snapshot, Kind.VOLUME, request.names),
         done="removed",
-        **_HERE,
+        **_COMMON,
     ),
     Verb(
         VolumePrune,
@@ -233,9 +235,9 @@ VERBS = (
         undo=lambda *_: Undo(note="none: the data is gone"),
         check=check_filters,
         complete=complete,
-        steps=each("volumes", lambda *now: (volume.name for volume in pruned(*now))),
+        steps=delete_each("volumes", lambda *now: (volume.name for volume in pruned(*now))),
         done=lambda _, compiled: f"clean-up: {len(compiled.writes)} removed",
         since="1.25",
-        **_HERE,
+        **_COMMON,
     ),
 )

@@ -32,7 +32,7 @@ def _root_certificate(since: float, until: float) -> str:
 def add_cluster(world: World, name: str, *, age: float = 41 * 86400.0, autolock: bool = False) -> Obj:
     """Turns the world into a swarm whose root certificate ends in 61 days."""
     trust = _root_certificate(world.now() - age, world.now() + 61 * 86400.0 + 3600)
-    made: Obj = {
+    swarm: Obj = {
         "ID": swarm_id(f"cluster/{name}"),
         "Version": {"Index": world.next_index()},
         "CreatedAt": world.stamp(age),
@@ -60,8 +60,8 @@ def add_cluster(world: World, name: str, *, age: float = 41 * 86400.0, autolock:
         "DataPathPort": 4789,
         "JoinTokens": join_tokens(name),
     }
-    world.cluster = made
-    return made
+    world.cluster = swarm
+    return swarm
 
 
 def join_tokens(seed: str) -> Obj:

@@ -6,7 +6,7 @@ from backends.fake.engine_json import Obj, hex_id
 from backends.fake.make.service import service_networks
 from backends.fake.make.task import endpoint_json, task_name
 from backends.fake.profiles import profile_of
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 ZERO = "0001-01-01T00:00:00Z"
 #: Variable that each image sets.
@@ -15,7 +15,7 @@ PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 def add_container(
     world: World,
-    host: Host,
+    host: FakeHost,
     name: str,
     image: str,
     *,
@@ -45,7 +45,7 @@ def add_container(
     running = state in ("running", "paused", "restarting")
     started = ZERO if state == "created" else world.stamp(since if running else since + 1)
     path, *args = command or list(profile.command)
-    box: Obj = {
+    container: Obj = {
         "Id": key,
         "Created": world.stamp(age),
         "Path": path,
@@ -134,11 +134,11 @@ def add_container(
         },
     }
     if check:
-        box["Config"]["Healthcheck"] = {"Test": check, "Interval": 10_000_000_000, "Timeout": 2_000_000_000}
-        box["State"]["Health"] = {"Status": health or "healthy", "FailingStreak": 0, "Log": []}
-    host.containers[key] = box
+        container["Config"]["Healthcheck"] = {"Test": check, "Interval": 10_000_000_000, "Timeout": 2_000_000_000}
+        container["State"]["Health"] = {"Status": health or "healthy", "FailingStreak": 0, "Log": []}
+    host.containers[key] = container
     world.touch("container", key)
-    return box
+    return container
 
 
 def pid_of(key: str) -> int:
@@ -162,29 +162,33 @@ def task_container(
     host = world.host_of(task["NodeID"])
     if host is None:
         raise LookupError("a task without a node has no container")
-    given = task["Spec"]["ContainerSpec"]
+    container_spec = task["Spec"]["ContainerSpec"]
     networks = {}
     for attachment in task.get("NetworksAttachments") or ():
         network = world.networks[attachment["Network"]["ID"]]
         networks[network["Name"]] = endpoint_json(task["ID"], network, attachment["Addresses"][0])
     name = task_name(world, task)
     limits = (task["Spec"].get("Resources") or {}).get("Limits") or {}
-    check = (given.get("Healthcheck") or {}).get("Test") or list(profile_of(given["Image"]).health) or None
-    box = add_container(
+    check = (
+        (container_spec.get("Healthcheck") or {}).get("Test")
+        or list(profile_of(container_spec["Image"]).health)
+        or None
+    )
+    container = add_container(
         world,
         host,
         name,
-        given["Image"],
+        container_spec["Image"],
         networks=networks,
         state=state,
         exit_code=exit_code,
         error=error,
         age=since,
         since=since,
-        env=given.get("Env"),
-        command=[*(given.get("Command") or ()), *(given.get("Args") or ())] or None,
+        env=container_spec.get("Env"),
+        command=[*(container_spec.get("Command") or ()), *(container_spec.get("Args") or ())] or None,
         labels={
-            **(given.get("Labels") or {}),
+            **(container_spec.get("Labels") or {}),
             "com.docker.swarm.node.id": host.node_id,
             "com.docker.swarm.service.id": service["ID"],
             "com.docker.swarm.service.name": service["Spec"]["Name"],
@@ -192,34 +196,34 @@ def task_container(
             "com.docker.swarm.task.id": task["ID"],
             "com.docker.swarm.task.name": name,
         },
-        mounts=_mounts(given),
+        mounts=_mounts(container_spec),
         health=health,
         check=check,
         resources=(limits.get("NanoCPUs", 0), limits.get("MemoryBytes", 0)),
         key=key,
     )
     if not networks:
-        box["HostConfig"]["NetworkMode"] = "host" if _host_network(world, service) else "default"
-    box["Config"]["Tty"] = bool(given.get("TTY"))
+        container["HostConfig"]["NetworkMode"] = "host" if _host_network(world, service) else "default"
+    container["Config"]["Tty"] = bool(container_spec.get("TTY"))
     if driver := task["Spec"].get("LogDriver"):
-        box["HostConfig"]["LogConfig"] = {"Type": driver["Name"], "Config": driver.get("Options") or {}}
+        container["HostConfig"]["LogConfig"] = {"Type": driver["Name"], "Config": driver.get("Options") or {}}
     task["Status"]["ContainerStatus"] = {
-        "ContainerID": box["Id"],
-        "PID": box["State"]["Pid"],
+        "ContainerID": container["Id"],
+        "PID": container["State"]["Pid"],
         "ExitCode": exit_code,
     }
     task["Status"]["PortStatus"] = {}
     world.touch("task", task["ID"])
-    return box
+    return container
 
 
 def _host_network(world: World, service: Obj) -> bool:
     return any(n["Target"] == "host" for n in service_networks(service["Spec"]))
 
 
-def _mounts(given: Obj) -> list[Obj]:
+def _mounts(container_spec: Obj) -> list[Obj]:
     result = []
-    for mount in given.get("Mounts") or ():
+    for mount in container_spec.get("Mounts") or ():
         volume = mount["Type"] == "volume"
         source = f"/var/lib/docker/volumes/{mount['Source']}/_data" if volume else mount.get("Source", "")
         result.append(
@@ -233,12 +237,12 @@ def _mounts(given: Obj) -> list[Obj]:
             }
             | ({"Name": mount["Source"], "Driver": "local"} if volume else {})
         )
-    for config in given.get("Configs") or ():
+    for config in container_spec.get("Configs") or ():
         target = (config.get("File") or {}).get("Name", "")
         result.append(
             {"Type": "bind", "Source": "/var/lib/docker/configs", "Destination": target, "Mode": "", "RW": False}
         )
-    for secret in given.get("Secrets") or ():
+    for secret in container_spec.get("Secrets") or ():
         target = (secret.get("File") or {}).get("Name", "")
         path = target if target.startswith("/") else f"/run/secrets/{target}"
         result.append(

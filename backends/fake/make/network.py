@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.fake.engine_json import Obj, hex_id, swarm_id
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 
 def network_json(
@@ -21,12 +21,12 @@ def network_json(
     internal: bool = False,
     attachable: bool = False,
     ingress: bool = False,
-    given: Obj | None = None,
+    request: Obj | None = None,
 ) -> Obj:
     """Returns a network as in listing and inspect, before endpoints and peers. ``given`` is the request, for its
     further fields: more subnets, IPv6, IPAM."""
-    given = given or {}
-    more = [dict(one) for one in ((given.get("IPAM") or {}).get("Config") or [])[1:]]
+    request = request or {}
+    more = [dict(one) for one in ((request.get("IPAM") or {}).get("Config") or [])[1:]]
     config: Obj = {"Subnet": subnet} | ({"IPRange": ip_range} if ip_range else {})
     if gateway:
         config["Gateway"] = gateway
@@ -37,17 +37,17 @@ def network_json(
         "Scope": scope,
         "Driver": driver,
         "EnableIPv4": True,
-        "EnableIPv6": bool(given.get("EnableIPv6")),
+        "EnableIPv6": bool(request.get("EnableIPv6")),
         "IPAM": {
-            "Driver": (given.get("IPAM") or {}).get("Driver") or "default",
-            "Options": (given.get("IPAM") or {}).get("Options") or None,
+            "Driver": (request.get("IPAM") or {}).get("Driver") or "default",
+            "Options": (request.get("IPAM") or {}).get("Options") or None,
             "Config": [config, *more] if subnet else [],
         },
         "Internal": internal,
         "Attachable": attachable,
         "Ingress": ingress,
-        "ConfigFrom": given.get("ConfigFrom") or {"Network": ""},
-        "ConfigOnly": bool(given.get("ConfigOnly")),
+        "ConfigFrom": request.get("ConfigFrom") or {"Network": ""},
+        "ConfigOnly": bool(request.get("ConfigOnly")),
         "Containers": {},
         "Options": options or {},
         "Labels": labels or {},
@@ -69,7 +69,7 @@ def add_network(
     attachable: bool = False,
     ingress: bool = False,
     key: str = "",
-    given: Obj | None = None,
+    request: Obj | None = None,
 ) -> str:
     """Adds a network of the whole swarm and returns its ID; an overlay gets the next free VNI."""
     key = key or swarm_id(f"network/{name}")
@@ -92,15 +92,15 @@ def add_network(
         internal=internal,
         attachable=attachable,
         ingress=ingress,
-        given=given,
+        request=request,
     )
     for host in world.hosts.values() if ingress else ():
-        balance(world, key, host.name)
+        allocate_balancer(world, key, host.name)
     world.touch("network", key)
     return key
 
 
-def balance(world: World, network_id: str, node: str) -> None:
+def allocate_balancer(world: World, network_id: str, node: str) -> None:
     """Allocates the address of an overlay's load balancer: one on every node with a task on it, for ingress on all."""
     if node and world.networks[network_id]["Driver"] == "overlay" and (network_id, node) not in world.balancers:
         address = world.address(network_id)
@@ -110,7 +110,7 @@ def balance(world: World, network_id: str, node: str) -> None:
 
 def add_local_network(
     world: World,
-    host: Host,
+    host: FakeHost,
     name: str,
     subnet: str = "",
     *,
@@ -139,7 +139,7 @@ def add_local_network(
     return key
 
 
-def add_builtin_networks(world: World, host: Host, *, swarm: bool = True) -> None:
+def add_builtin_networks(world: World, host: FakeHost, *, swarm: bool = True) -> None:
     """Adds ``bridge``, ``host`` and ``none``, and on a node of a swarm ``docker_gwbridge``."""
     bridge = {
         "com.docker.network.bridge.default_bridge": "true",

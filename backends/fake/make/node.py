@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from backends.fake.engine_json import Obj, swarm_id
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 _PLUGINS = [
     *(("Log", n) for n in ("awslogs", "fluentd", "gelf", "json-file", "journald", "local", "syslog")),
@@ -34,7 +34,7 @@ def add_node(
     age: float = 41 * 86400.0,
     info: dict[str, Any] | None = None,
     key: str = "",
-) -> Host:
+) -> FakeHost:
     """Adds a node and its machine to the world."""
     node_id = key or swarm_id(f"node/{hostname}")
     manager = role == "manager"
@@ -62,7 +62,7 @@ def add_node(
         if leader:
             node["ManagerStatus"]["Leader"] = True
     world.nodes[node_id] = node
-    host = Host(hostname, address, node_id, engine, api, dict(info or {}))
+    host = FakeHost(hostname, address, node_id, engine, api, dict(info or {}))
     host.info.setdefault("NCPU", cpus)
     host.info.setdefault("MemTotal", memory)
     host.info["_network_plugins"] = [n for t, n in plugins if t.startswith("Network")]
@@ -70,7 +70,7 @@ def add_node(
     return host
 
 
-def engine_version(host: Host) -> Obj:
+def engine_version(host: FakeHost) -> Obj:
     """Returns ``GET /version``."""
     details = {"ApiVersion": host.api, "MinAPIVersion": "1.24", "Os": "linux", "Arch": "amd64"}
     details |= {"KernelVersion": host.info.get("KernelVersion", "6.1.0-28-amd64"), "GitCommit": "f8215cc"}
@@ -89,7 +89,7 @@ def engine_version(host: Host) -> Obj:
     }
 
 
-def engine_info(world: World, host: Host) -> Obj:
+def engine_info(world: World, host: FakeHost) -> Obj:
     """Returns ``GET /info``."""
     states = [c["State"]["Status"] for c in host.containers.values()]
     running, paused = states.count("running"), states.count("paused")
@@ -162,7 +162,7 @@ def engine_info(world: World, host: Host) -> Obj:
     return info
 
 
-def _membership(world: World, host: Host) -> Obj:
+def _membership(world: World, host: FakeHost) -> Obj:
     node = world.nodes.get(host.node_id)
     if node is None or world.cluster is None:
         return {
@@ -185,10 +185,10 @@ def _membership(world: World, host: Host) -> Obj:
     if not world.quorum:
         membership["Error"] = NO_LEADER
     elif membership["ControlAvailable"]:
-        kept = ("ID", "Version", "CreatedAt", "UpdatedAt", "Spec", "TLSInfo", "RootRotationInProgress")
+        base_fields = ("ID", "Version", "CreatedAt", "UpdatedAt", "Spec", "TLSInfo", "RootRotationInProgress")
         more = ("DefaultAddrPool", "SubnetSize", "DataPathPort")
         membership |= {"Nodes": len(world.nodes), "Managers": len(managers)}
-        membership["Cluster"] = {k: world.cluster[k] for k in (*kept, *more)}
+        membership["Cluster"] = {k: world.cluster[k] for k in (*base_fields, *more)}
     return membership
 
 

@@ -66,7 +66,7 @@ def spec(
     ContainerSpec."""
     stack_labels = {"com.docker.stack.namespace": stack} if stack else {}
     image_label = {"com.docker.stack.image": image.partition("@")[0]} if stack else {}
-    box: Obj = {
+    container_spec: Obj = {
         "Image": image,
         "Labels": dict(stack_labels),
         "Init": False,
@@ -84,9 +84,9 @@ def spec(
         ("Healthcheck", health),
     ):
         if value:
-            box[key] = value
+            container_spec[key] = value
     task: Obj = {
-        "ContainerSpec": box,
+        "ContainerSpec": container_spec,
         "Resources": {"Limits": _amount(limits), "Reservations": _amount(reserves)},
         "RestartPolicy": restart or {"Condition": "any", "Delay": 5 * SECOND, "MaxAttempts": 0},
         "Placement": {"Constraints": constraints} if constraints else {},
@@ -123,15 +123,17 @@ def _amount(amount: tuple[float, int]) -> Obj:
     )
 
 
-def add_service(world: World, given: Obj, *, age: float = 0.0, updated: float | None = None, key: str = "") -> Obj:
+def add_service(
+    world: World, service_spec: Obj, *, age: float = 0.0, updated: float | None = None, key: str = ""
+) -> Obj:
     """Adds a service with virtual addresses and published ports, without any task; times are seconds ago."""
-    key = key or swarm_id(f"service/{given['Name']}/{len(world.services)}")
+    key = key or swarm_id(f"service/{service_spec['Name']}/{len(world.services)}")
     service: Obj = {
         "ID": key,
         "Version": {"Index": world.next_index()},
         "CreatedAt": world.stamp(age),
         "UpdatedAt": world.stamp(age if updated is None else updated),
-        "Spec": given,
+        "Spec": service_spec,
         "Endpoint": {"Spec": {}},
     }
     world.services[key] = service
@@ -142,18 +144,18 @@ def add_service(world: World, given: Obj, *, age: float = 0.0, updated: float | 
 
 def refresh_endpoint(world: World, service: Obj) -> None:
     """Allocates the addresses and port numbers of a service's spec, keeping those it has."""
-    given = service["Spec"]
-    wanted = given.get("EndpointSpec") or {}
+    service_spec = service["Spec"]
+    endpoint_spec = service_spec.get("EndpointSpec") or {}
     old = {v["NetworkID"]: v for v in service["Endpoint"].get("VirtualIPs") or ()}
-    ports = [dict(p) for p in wanted.get("Ports") or ()]
+    ports = [dict(p) for p in endpoint_spec.get("Ports") or ()]
     for entry in ports:
         entry.setdefault("PublishMode", "ingress")
         if not entry.get("PublishedPort") and entry["PublishMode"] == "ingress":
             entry["PublishedPort"] = next(p for p in range(30000, 32768) if p not in published(world))
-    service["Endpoint"] = {"Spec": wanted} | ({"Ports": ports} if ports else {})
-    if wanted.get("Mode") == "dnsrr":
+    service["Endpoint"] = {"Spec": endpoint_spec} | ({"Ports": ports} if ports else {})
+    if endpoint_spec.get("Mode") == "dnsrr":
         return
-    targets = [n["Target"] for n in service_networks(given)]
+    targets = [n["Target"] for n in service_networks(service_spec)]
     if any(p["PublishMode"] == "ingress" for p in ports):
         targets.insert(0, next((k for k, n in world.networks.items() if n["Ingress"]), ""))
     vips = []
@@ -171,9 +173,9 @@ def refresh_endpoint(world: World, service: Obj) -> None:
         service["Endpoint"]["VirtualIPs"] = vips
 
 
-def service_networks(given: Obj) -> list[Obj]:
+def service_networks(service_spec: Obj) -> list[Obj]:
     """Returns the networks of a spec, from the newer field or the older one."""
-    return list(given["TaskTemplate"].get("Networks") or given.get("Networks") or ())
+    return list(service_spec["TaskTemplate"].get("Networks") or service_spec.get("Networks") or ())
 
 
 def published(world: World) -> dict[int, Obj]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 
 from backends.fake.engine_json import Obj, hex_id, swarm_id
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 #: Size of each volume in bytes.
 VOLUME_SIZE = 48 << 20
@@ -13,7 +13,7 @@ VOLUME_SIZE = 48 << 20
 
 def add_volume(
     world: World,
-    host: Host,
+    host: FakeHost,
     name: str,
     *,
     age: float = 0.0,
@@ -42,7 +42,7 @@ def registry_digest(tag: str) -> str:
     return f"sha256:{hex_id(f'digest/{tag}{newer}')}"
 
 
-def add_image(world: World, host: Host, tag: str, *, mebibytes: int = 120, age: float = 60 * 86400.0) -> Obj:
+def add_image(world: World, host: FakeHost, tag: str, *, mebibytes: int = 120, age: float = 60 * 86400.0) -> Obj:
     """Adds an image to one machine; an empty tag makes a dangling one."""
     key = "sha256:" + hex_id(f"image/{tag or len(host.images)}")
     repository = tag.rpartition(":")[0]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 
 from backends.fake.engine_json import Obj, hex_id, mac
-from backends.fake.make.network import balance
+from backends.fake.make.network import allocate_balancer
 from backends.fake.make.service import service_networks
 from backends.fake.world import World
 
@@ -74,8 +74,8 @@ def add_task(
 
 def attach(world: World, service: Obj, node: str, fixed: dict[str, str]) -> list[Obj]:
     """Allocates addresses for a new task on all networks of its service."""
-    given = service["Spec"]
-    targets = [n["Target"] for n in service_networks(given)]
+    service_spec = service["Spec"]
+    targets = [n["Target"] for n in service_networks(service_spec)]
     if any(p.get("PublishMode") == "ingress" for p in service["Endpoint"].get("Ports") or ()):
         targets.insert(0, next((k for k, n in world.networks.items() if n["Ingress"]), ""))
     result = []
@@ -83,7 +83,7 @@ def attach(world: World, service: Obj, node: str, fixed: dict[str, str]) -> list
         network = world.networks.get(target)
         if network is None:
             continue
-        balance(world, target, node)
+        allocate_balancer(world, target, node)
         address = world.address(target, fixed.get(target, ""))
         if address:
             result.append({"Network": network_of_task(network), "Addresses": [address]})
@@ -132,24 +132,24 @@ def set_state(
     world.changed("task", task)
 
 
-def add_attachment(world: World, box_id: str, network_id: str, node: str, address: str) -> None:
+def add_attachment(world: World, container_id: str, network_id: str, node: str, address: str) -> None:
     """Adds the task by which swarmkit keeps the address of a container attached by hand to an overlay."""
-    key = world.new_id(f"attachment/{box_id}")
+    key = world.new_id(f"attachment/{container_id}")
     host = world.hosts[node]
-    balance(world, network_id, node)
+    allocate_balancer(world, network_id, node)
     task = {
         "ID": key,
         "Version": {"Index": world.next_index()},
         "CreatedAt": world.stamp(),
         "UpdatedAt": world.stamp(),
         "Labels": {},
-        "Spec": {"NetworkAttachmentSpec": {"ContainerID": box_id}, "ForceUpdate": 0, "Runtime": "attachment"},
+        "Spec": {"NetworkAttachmentSpec": {"ContainerID": container_id}, "ForceUpdate": 0, "Runtime": "attachment"},
         "NodeID": host.node_id,
         "Status": {
             "Timestamp": world.stamp(),
             "State": "running",
             "Message": "started",
-            "ContainerStatus": {"ContainerID": box_id, "PID": 0, "ExitCode": 0},
+            "ContainerStatus": {"ContainerID": container_id, "PID": 0, "ExitCode": 0},
         },
         "DesiredState": "running",
         "NetworksAttachments": [{"Network": network_of_task(world.networks[network_id]), "Addresses": [address]}],

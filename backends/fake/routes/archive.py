@@ -18,7 +18,7 @@ from backends.fake.shell.files import Files
 _FOLDER = 1 << 31
 
 
-def _found(api: Api, request: HttpRequest, ref: str) -> tuple[Files, str]:
+def _resolve_path(api: Api, request: HttpRequest, ref: str) -> tuple[Files, str]:
     files = files_of(api, api.world.find_container(api.host, ref))
     path = posixpath.normpath("/" + request.query.get("path", ""))
     path = path.replace("//", "/")
@@ -30,36 +30,36 @@ def _found(api: Api, request: HttpRequest, ref: str) -> tuple[Files, str]:
 @route("GET", "/containers/{id}/archive")
 def read(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Packs a file or folder; ``HEAD`` only describes it."""
-    files, path = _found(api, request, ref)
+    files, path = _resolve_path(api, request, ref)
     name = posixpath.basename(path) or "/"
     changed = files.changed.get(path, api.world.now() - 86_400 * 9)
     mode = _FOLDER | 0o755 if files.is_directory(path) else 0o644
     when = (
         time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(changed)) if path in files.changed else "2026-01-05T08:00:00Z"
     )
-    told = {"name": name, "size": len(_bytes(files, path)), "mode": mode, "mtime": when, "linkTarget": ""}
+    path_stat = {"name": name, "size": len(_bytes(files, path)), "mode": mode, "mtime": when, "linkTarget": ""}
     body = io.BytesIO()
     if request.method != "HEAD":
         with tarfile.open(fileobj=body, mode="w") as tar:
-            for inside in files.below(path):
-                member = tarfile.TarInfo(posixpath.normpath(posixpath.join(name, posixpath.relpath(inside, path))))
-                member.mtime = int(files.changed.get(inside, changed))
+            for entry_path in files.below(path):
+                member = tarfile.TarInfo(posixpath.normpath(posixpath.join(name, posixpath.relpath(entry_path, path))))
+                member.mtime = int(files.changed.get(entry_path, changed))
                 member.uname = member.gname = "root"
-                if files.is_directory(inside):
+                if files.is_directory(entry_path):
                     member.type, member.mode = tarfile.DIRTYPE, 0o755
                     tar.addfile(member)
                 else:
-                    data = _bytes(files, inside)
+                    data = _bytes(files, entry_path)
                     member.size = len(data)
                     tar.addfile(member, io.BytesIO(data))
-    stat = base64.b64encode(json.dumps(told).encode()).decode()
+    stat = base64.b64encode(json.dumps(path_stat).encode()).decode()
     return HttpResponse(200, body.getvalue(), "application/x-tar", {"X-Docker-Container-Path-Stat": stat})
 
 
 @route("PUT", "/containers/{id}/archive")
 def write(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Unpacks a tar stream in a folder."""
-    files, path = _found(api, request, ref)
+    files, path = _resolve_path(api, request, ref)
     if not files.is_directory(path):
         raise HttpError(400, "extraction point is not a directory")
     with tarfile.open(fileobj=io.BytesIO(request.body)) as tar:

@@ -5,89 +5,89 @@ from __future__ import annotations
 import asyncio
 import itertools
 
-from backends.fake import boxes
+from backends.fake import container_ops
 from backends.fake.api import Api, route
 from backends.fake.engine_json import Obj, hex_id
-from backends.fake.http import HttpError, HttpRequest, HttpResponse, answer
+from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.fake.make.network import add_network, network_json
 from backends.fake.make.storage import VOLUME_SIZE, add_volume
 
 
 @route("POST", "/containers/{id}/start")
 def start(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    box = api.world.find_container(api.host, ref)
-    if box["State"]["Running"]:
+    container = api.world.find_container(api.host, ref)
+    if container["State"]["Running"]:
         return HttpResponse(304)
-    boxes.start(api.world, api.host, box)
+    container_ops.start(api.world, api.host, container)
     return HttpResponse(204)
 
 
 @route("POST", "/containers/{id}/stop")
 def stop(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    box = api.world.find_container(api.host, ref)
-    if not box["State"]["Running"]:
+    container = api.world.find_container(api.host, ref)
+    if not container["State"]["Running"]:
         return HttpResponse(304)
-    boxes.stop(api.world, api.host, box)
-    api.orchestrator.box_died(box)
+    container_ops.stop(api.world, api.host, container)
+    api.orchestrator.on_container_exit(container)
     return HttpResponse(204)
 
 
 @route("POST", "/containers/{id}/restart")
 def restart(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    box = api.world.find_container(api.host, ref)
-    boxes.stop(api.world, api.host, box)
-    boxes.start(api.world, api.host, box)
-    api.world.tell_container(api.host, box, "restart")
+    container = api.world.find_container(api.host, ref)
+    container_ops.stop(api.world, api.host, container)
+    container_ops.start(api.world, api.host, container)
+    api.world.emit_container(api.host, container, "restart")
     return HttpResponse(204)
 
 
 @route("POST", "/containers/{id}/kill")
 def kill(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    box = api.world.find_container(api.host, ref)
-    boxes.kill(api.world, api.host, box, request.query.get("signal") or "SIGKILL")
-    if not box["State"]["Running"]:
-        api.orchestrator.box_died(box)
+    container = api.world.find_container(api.host, ref)
+    container_ops.kill(api.world, api.host, container, request.query.get("signal") or "SIGKILL")
+    if not container["State"]["Running"]:
+        api.orchestrator.on_container_exit(container)
     return HttpResponse(204)
 
 
 @route("POST", "/containers/{id}/pause")
 def pause(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    boxes.pause(api.world, api.host, api.world.find_container(api.host, ref), on=True)
+    container_ops.pause(api.world, api.host, api.world.find_container(api.host, ref), on=True)
     return HttpResponse(204)
 
 
 @route("POST", "/containers/{id}/unpause")
 def unpause(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    boxes.pause(api.world, api.host, api.world.find_container(api.host, ref), on=False)
+    container_ops.pause(api.world, api.host, api.world.find_container(api.host, ref), on=False)
     return HttpResponse(204)
 
 
 @route("POST", "/containers/{id}/wait")
 async def wait(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Answers when the container has stopped, or is gone."""
-    box = api.world.find_container(api.host, ref)
+    container = api.world.find_container(api.host, ref)
     for pause in itertools.repeat(0.1):
-        if not box["State"]["Running"] or box["Id"] not in api.host.containers:
+        if not container["State"]["Running"] or container["Id"] not in api.host.containers:
             break
         await asyncio.sleep(pause)
-    return answer({"StatusCode": box["State"]["ExitCode"]})
+    return json_response({"StatusCode": container["State"]["ExitCode"]})
 
 
 @route("POST", "/containers/{id}/update")
 def update(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Sets the limits that are given; the engine takes empty ones for no change."""
-    box, given = api.world.find_container(api.host, ref), request.json()
-    policy = given.pop("RestartPolicy", None) or {}
-    box["HostConfig"].update({name: value for name, value in given.items() if value})
+    container, body = api.world.find_container(api.host, ref), request.json()
+    policy = body.pop("RestartPolicy", None) or {}
+    container["HostConfig"].update({name: value for name, value in body.items() if value})
     if policy.get("Name"):
-        box["HostConfig"]["RestartPolicy"] = policy
-    api.world.tell_container(api.host, box, "update")
-    return answer({"Warnings": None})
+        container["HostConfig"]["RestartPolicy"] = policy
+    api.world.emit_container(api.host, container, "update")
+    return json_response({"Warnings": None})
 
 
 @route("POST", "/containers/{id}/rename")
 def rename(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    box = api.world.find_container(api.host, ref)
+    container = api.world.find_container(api.host, ref)
     name = request.query.get("name", "").removeprefix("/")
     holder = next((c for c in api.host.containers.values() if c["Name"] == f"/{name}"), None)
     if holder is not None:
@@ -96,40 +96,40 @@ def rename(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
             f'Conflict. The container name "/{name}" is already in use by container "{holder["Id"]}". '
             "You have to remove (or rename) that container to be able to reuse that name.",
         )
-    old, box["Name"] = box["Name"], f"/{name}"
-    api.world.tell_container(api.host, box, "rename", oldName=old)
+    old, container["Name"] = container["Name"], f"/{name}"
+    api.world.emit_container(api.host, container, "rename", oldName=old)
     return HttpResponse(204)
 
 
 @route("DELETE", "/containers/{id}")
 def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    box = api.world.find_container(api.host, ref)
-    was_running = box["State"]["Running"]
-    boxes.remove(api.world, api.host, box, force=request.flag("force"))
+    container = api.world.find_container(api.host, ref)
+    was_running = container["State"]["Running"]
+    container_ops.remove(api.world, api.host, container, force=request.flag("force"))
     if was_running:
-        api.orchestrator.box_died(box)
+        api.orchestrator.on_container_exit(container)
     return HttpResponse(204)
 
 
 @route("POST", "/networks/create")
 def create_network(api: Api, request: HttpRequest) -> HttpResponse:
     """Creates a network on this machine, or in the swarm for an overlay."""
-    given = request.json()
-    name, driver = given.get("Name", ""), given.get("Driver") or "bridge"
+    body = request.json()
+    name, driver = body.get("Name", ""), body.get("Driver") or "bridge"
     world, host = api.world, api.host
-    config: Obj = ((given.get("IPAM") or {}).get("Config") or [{}])[0]
+    config: Obj = ((body.get("IPAM") or {}).get("Config") or [{}])[0]
     if driver not in ("bridge", "overlay", "macvlan", "ipvlan", *host.info.get("_network_plugins", ())):
         raise HttpError(404, f'plugin "{driver}" not found')
     if any(n["Name"] == name for n in [*world.networks.values(), *host.networks.values()]):
         raise HttpError(409, f"network with name {name} already exists")
-    if driver == "overlay" or given.get("Scope") == "swarm":
+    if driver == "overlay" or body.get("Scope") == "swarm":
         node = world.nodes.get(host.node_id)
         if node is None or node["Spec"]["Role"] != "manager":
             raise HttpError(
                 403,
                 "Cannot create a multi-host network from a worker node. Please create the network from a manager node.",
             )
-        api.need_manager()
+        api.require_manager()
         key = add_network(
             world,
             name,
@@ -137,16 +137,16 @@ def create_network(api: Api, request: HttpRequest) -> HttpResponse:
             driver=driver,
             gateway=config.get("Gateway", ""),
             ip_range=config.get("IPRange", ""),
-            options=given.get("Options"),
-            internal=bool(given.get("Internal")),
-            attachable=bool(given.get("Attachable")),
-            ingress=bool(given.get("Ingress")),
-            given=given,
+            options=body.get("Options"),
+            internal=bool(body.get("Internal")),
+            attachable=bool(body.get("Attachable")),
+            ingress=bool(body.get("Ingress")),
+            request=body,
             key=world.new_id(f"network/{name}"),
         )
-        world.networks[key]["Labels"] = given.get("Labels") or {}
-        world.tell_swarm("network", "create", key, {"name": name})
-        return answer({"Id": key, "Warning": ""}, 201)
+        world.networks[key]["Labels"] = body.get("Labels") or {}
+        world.emit_swarm("network", "create", key, {"name": name})
+        return json_response({"Id": key, "Warning": ""}, 201)
     key = hex_id(f"{host.name}/network/{name}/{world.next_index()}")
     subnet = config.get("Subnet") or _free_subnet(api, "172.{}.0.0/16")
     host.networks[key] = network_json(
@@ -158,13 +158,13 @@ def create_network(api: Api, request: HttpRequest) -> HttpResponse:
         subnet=subnet,
         gateway=config.get("Gateway") or subnet.partition("/")[0].rpartition(".")[0] + ".1",
         ip_range=config.get("IPRange", ""),
-        options=given.get("Options"),
-        labels=given.get("Labels"),
-        internal=bool(given.get("Internal")),
-        given=given,
+        options=body.get("Options"),
+        labels=body.get("Labels"),
+        internal=bool(body.get("Internal")),
+        request=body,
     )
-    world.tell(host, "network", "create", key, name=name, type=driver)
-    return answer({"Id": key, "Warning": ""}, 201)
+    world.emit(host, "network", "create", key, name=name, type=driver)
+    return json_response({"Id": key, "Warning": ""}, 201)
 
 
 def _free_subnet(api: Api, pattern: str) -> str:
@@ -192,36 +192,36 @@ def remove_network(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
         raise HttpError(403, f"error while removing network: network {name} id {key} has active endpoints")
     if key in world.networks:
         del world.networks[key]
-        world.tell_swarm("network", "remove", key, {"name": name})
+        world.emit_swarm("network", "remove", key, {"name": name})
     else:
         del host.networks[key]
-        world.tell(host, "network", "destroy", key, name=name, type=network["Driver"])
+        world.emit(host, "network", "destroy", key, name=name, type=network["Driver"])
     world.touch("network", key)
     return HttpResponse(204)
 
 
 @route("POST", "/networks/{id}/connect")
 def connect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    given = request.json()
+    body = request.json()
     network = api.world.find_network(api.host, ref)
-    box = api.world.find_container(api.host, given.get("Container", ""))
-    boxes.connect(api.world, api.host, network, box, given.get("EndpointConfig") or {})
+    container = api.world.find_container(api.host, body.get("Container", ""))
+    container_ops.connect(api.world, api.host, network, container, body.get("EndpointConfig") or {})
     return HttpResponse()
 
 
 @route("POST", "/networks/{id}/disconnect")
 def disconnect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Disconnects a container; with ``Force`` also a stale endpoint of a removed one."""
-    given = request.json()
+    body = request.json()
     network = api.world.find_network(api.host, ref)
-    name = str(given.get("Container", ""))
+    name = str(body.get("Container", ""))
     stale = api.host.stale.get(network["Id"], {})
     left = next((key for key, end in stale.items() if name in (key, end["Name"])), None)
-    if left is not None and given.get("Force"):
+    if left is not None and body.get("Force"):
         del stale[left]
-        api.world.tell(api.host, "network", "disconnect", network["Id"], container=left, name=network["Name"])
+        api.world.emit(api.host, "network", "disconnect", network["Id"], container=left, name=network["Name"])
         return HttpResponse()
-    boxes.disconnect(api.world, api.host, network, api.world.find_container(api.host, name))
+    container_ops.disconnect(api.world, api.host, network, api.world.find_container(api.host, name))
     return HttpResponse()
 
 
@@ -229,7 +229,7 @@ def disconnect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 def prune_networks(api: Api, request: HttpRequest) -> HttpResponse:
     """Removes networks without services and running containers: stopped ones do not count here."""
     world, host = api.world, api.host
-    gone = []
+    removed = []
     for network in [*host.networks.values(), *world.networks.values()]:
         if network["Name"] in ("bridge", "host", "none", "docker_gwbridge") or network.get("Ingress"):
             continue
@@ -237,19 +237,19 @@ def prune_networks(api: Api, request: HttpRequest) -> HttpResponse:
             remove_network(api, request, network["Id"])
         except HttpError:
             continue
-        gone.append(network["Name"])
-    return answer({"NetworksDeleted": gone or None})
+        removed.append(network["Name"])
+    return json_response({"NetworksDeleted": removed or None})
 
 
 @route("POST", "/volumes/create")
 def create_volume(api: Api, request: HttpRequest) -> HttpResponse:
     """Creates a volume, or returns the existing one of that name."""
-    given = request.json()
-    name = given.get("Name") or hex_id(f"volume/{api.world.next_index()}")
+    body = request.json()
+    name = body.get("Name") or hex_id(f"volume/{api.world.next_index()}")
     if name not in api.host.volumes:
-        add_volume(api.world, api.host, name, labels=given.get("Labels"), options=given.get("DriverOpts"))
-        api.world.tell(api.host, "volume", "create", name, driver="local")
-    return answer(api.host.volumes[name], 201)
+        add_volume(api.world, api.host, name, labels=body.get("Labels"), options=body.get("DriverOpts"))
+        api.world.emit(api.host, "volume", "create", name, driver="local")
+    return json_response(api.host.volumes[name], 201)
 
 
 @route("DELETE", "/volumes/{name}")
@@ -261,7 +261,7 @@ def remove_volume(api: Api, request: HttpRequest, name: str) -> HttpResponse:
     if users:
         raise HttpError(409, f"remove {name}: volume is in use - [{', '.join(users)}]")
     del host.volumes[name]
-    api.world.tell(host, "volume", "destroy", name, driver="local")
+    api.world.emit(host, "volume", "destroy", name, driver="local")
     return HttpResponse(204)
 
 
@@ -270,11 +270,11 @@ def prune_volumes(api: Api, request: HttpRequest) -> HttpResponse:
     """Removes volumes that no container has; without the filter ``all`` only anonymous ones."""
     every = "all" in request.filters()
     used = {m.get("Name") for c in api.host.containers.values() for m in c["Mounts"]}
-    gone = [
+    removed = [
         name
         for name, volume in api.host.volumes.items()
         if name not in used and (every or "com.docker.volume.anonymous" in (volume["Labels"] or {}))
     ]
-    for name in gone:
+    for name in removed:
         remove_volume(api, request, name)
-    return answer({"VolumesDeleted": gone or None, "SpaceReclaimed": len(gone) * VOLUME_SIZE})
+    return json_response({"VolumesDeleted": removed or None, "SpaceReclaimed": len(removed) * VOLUME_SIZE})

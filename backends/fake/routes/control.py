@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from backends.fake import boxes
+from backends.fake import container_ops
 from backends.fake.api import Api, route
-from backends.fake.http import HttpError, HttpRequest, HttpResponse, answer
+from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 
 
 @route("GET", "/_fake/counters")
 def counters(api: Api, request: HttpRequest) -> HttpResponse:
     """Returns requests and bytes by path since the start or the last reset."""
-    return answer({"requests": api.counters.requests, "bytes": api.counters.bytes})
+    return json_response({"requests": api.counters.requests, "bytes": api.counters.bytes})
 
 
 @route("POST", "/_fake/reset")
@@ -36,27 +36,27 @@ def flood(api: Api, request: HttpRequest) -> HttpResponse:
 @route("GET", "/_fake/flood")
 def flooded(api: Api, request: HttpRequest) -> HttpResponse:
     """Returns how many lines a flood has sent so far."""
-    return answer(api.flood.sent)
+    return json_response(api.flood.sent)
 
 
 @route("POST", "/_fake/flip")
 def flip(api: Api, request: HttpRequest) -> HttpResponse:
     """Changes the state of one container now: ``?container=``; the time until the screen shows it is the delay."""
-    box = api.world.find_container(api.host, request.query.get("container", ""))
-    if box["State"]["Running"]:
-        boxes.die(api.world, api.host, box, 0)
+    container = api.world.find_container(api.host, request.query.get("container", ""))
+    if container["State"]["Running"]:
+        container_ops.die(api.world, api.host, container, 0)
     else:
-        boxes.start(api.world, api.host, box)
-    return answer({"State": box["State"]["Status"]})
+        container_ops.start(api.world, api.host, container)
+    return json_response({"State": container["State"]["Status"]})
 
 
 @route("POST", "/_fake/scale")
 def scale(api: Api, request: HttpRequest) -> HttpResponse:
     """Scales a service as ``docker service scale`` does: ``?service=&replicas=``."""
-    found = api.world.find("service", request.query.get("service", ""))
-    if "Replicated" not in found["Spec"]["Mode"]:
+    service = api.world.find("service", request.query.get("service", ""))
+    if "Replicated" not in service["Spec"]["Mode"]:
         raise HttpError(400, "scale can only be used with replicated or replicated-job mode")
-    api.orchestrator.scale(found, int(request.query.get("replicas", "1")))
+    api.orchestrator.scale(service, int(request.query.get("replicas", "1")))
     return HttpResponse(204)
 
 
@@ -67,4 +67,4 @@ async def machine(api: Api, request: HttpRequest) -> HttpResponse:
     name, address = request.query.get("name", ""), request.query.get("address", "")
     if not name:
         raise HttpError(400, "a machine needs a name")
-    return answer({"socket": await api.guest(name, address)})
+    return json_response({"socket": await api.start_standalone(name, address)})

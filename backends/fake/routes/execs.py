@@ -7,9 +7,9 @@ import struct
 from dataclasses import dataclass, field
 
 from backends.fake.api import Api, route
-from backends.fake.ends import ends
+from backends.fake.endpoints import endpoint_index
 from backends.fake.engine_json import Obj, hex_id
-from backends.fake.http import Hijack, HttpError, HttpRequest, HttpResponse, answer, head
+from backends.fake.http import Hijack, HttpError, HttpRequest, HttpResponse, head, json_response
 from backends.fake.inside import pings
 from backends.fake.profiles import profile_of
 from backends.fake.shell.commands import COMMANDS, ShellState
@@ -111,20 +111,20 @@ def refusal(execution: Execution, shells: tuple[str, ...], api_version: str) -> 
     )
 
 
-def files_of(api: Api, box: Obj) -> Files:
+def files_of(api: Api, container: Obj) -> Files:
     """Returns the container's files, shared by all its execs."""
-    known = api.host.info.setdefault("_files", {})
-    if box["Id"] not in known:
-        ends = box["NetworkSettings"]["Networks"].values()
-        hosts = {e["IPAddress"]: box["Config"]["Hostname"] for e in ends if e["IPAddress"]}
-        known[box["Id"]] = Files(box, profile_of(box["Config"]["Image"]), hosts)
-    files: Files = known[box["Id"]]
+    by_container = api.host.info.setdefault("_files", {})
+    if container["Id"] not in by_container:
+        endpoints = container["NetworkSettings"]["Networks"].values()
+        hosts = {e["IPAddress"]: container["Config"]["Hostname"] for e in endpoints if e["IPAddress"]}
+        by_container[container["Id"]] = Files(container, profile_of(container["Config"]["Image"]), hosts)
+    files: Files = by_container[container["Id"]]
     return files
 
 
-async def run(api: Api, execution: Execution, box: Obj, pipe: Pipe) -> int:
+async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int:
     """Runs it to its end; returns the exit code."""
-    profile = profile_of(box["Config"]["Image"])
+    profile = profile_of(container["Config"]["Image"])
     refused = refusal(execution, profile.shells, api.host.api)
     if refused is not None:
         pipe.write(refused[1].encode() + b"\r\n")
@@ -132,13 +132,13 @@ async def run(api: Api, execution: Execution, box: Obj, pipe: Pipe) -> int:
         return refused[0]
     name = execution.argv[0].rpartition("/")[2]
     if name == "nc":
-        return await _page(pipe, box["Config"]["Hostname"])
+        return await _page(pipe, container["Config"]["Hostname"])
     if name == "dd":
-        return await _dd(pipe, files_of(api, box), execution)
-    known = ends(api.world)
+        return await _dd(pipe, files_of(api, container), execution)
+    index = endpoint_index(api.world)
     session = ShellState(
-        box,
-        files_of(api, box),
+        container,
+        files_of(api, container),
         name=name if name in profile.shells else "sh",
         tty=execution.tty,
         user=execution.user,
@@ -146,13 +146,15 @@ async def run(api: Api, execution: Execution, box: Obj, pipe: Pipe) -> int:
         env=execution.env,
         now=api.world.now,
         size=lambda: execution.size,
-        resolve=lambda wanted: next(iter(["127.0.0.1"] if wanted == "localhost" else known.named(box, wanted)), ""),
-        pings=lambda address: pings(api.world, api.host, box, address),
+        resolve=lambda hostname: next(
+            iter(["127.0.0.1"] if hostname == "localhost" else index.resolve(container, hostname)), ""
+        ),
+        pings=lambda address: pings(api.world, api.host, container, address),
     )
     shell = Shell(session, pipe)
     try:
         if name not in profile.shells:
-            code = await shell.words(execution.argv)
+            code = await shell.run_argv(execution.argv)
         elif len(execution.argv) > 2 and execution.argv[1].startswith("-") and execution.argv[1].endswith("c"):
             code = await shell.script(execution.argv[2])
         else:
@@ -168,19 +170,19 @@ async def _dd(pipe: Pipe, files: Files, execution: Execution) -> int:
     received = b""
     while execution.stdin and (data := await pipe.read()):
         received += data
-    for word in execution.argv:
-        if word.startswith("of=") and execution.stdin:
-            files.write(word.removeprefix("of="), received.decode("utf-8", "surrogateescape"))
+    for arg in execution.argv:
+        if arg.startswith("of=") and execution.stdin:
+            files.write(arg.removeprefix("of="), received.decode("utf-8", "surrogateescape"))
     await pipe.flush()
     return 0
 
 
 async def _page(pipe: Pipe, name: str) -> int:
     """Answers one HTTP request, as the simulated container's port does."""
-    asked = b""
-    while b"\r\n\r\n" not in asked and (data := await pipe.read()):
-        asked += data
-    if asked:
+    received = b""
+    while b"\r\n\r\n" not in received and (data := await pipe.read()):
+        received += data
+    if received:
         text = f"simulated page of {name}\n".encode()
         pipe.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (len(text), text))
     await pipe.flush()
@@ -190,73 +192,73 @@ async def _page(pipe: Pipe, name: str) -> int:
 @route("POST", "/containers/{id}/exec")
 def create(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Creates an exec. Raises ``HttpError`` 409 where the container does not run."""
-    box = api.world.find_container(api.host, ref)
-    _need_running(box)
-    given = request.json()
-    if not given.get("Cmd"):
+    container = api.world.find_container(api.host, ref)
+    _require_running(container)
+    body = request.json()
+    if not body.get("Cmd"):
         raise HttpError(400, "No exec command specified")
-    key = hex_id(f"exec/{box['Id']}/{api.world.next_index()}")
-    size = given.get("ConsoleSize")
+    key = hex_id(f"exec/{container['Id']}/{api.world.next_index()}")
+    size = body.get("ConsoleSize")
     execution = Execution(
         key,
-        box["Id"],
-        [str(word) for word in given["Cmd"]],
-        tty=bool(given.get("Tty")),
-        user=given.get("User") or "",
-        workdir=given.get("WorkingDir") or "",
-        env=list(given.get("Env") or ()),
-        privileged=bool(given.get("Privileged")),
-        stdin=bool(given.get("AttachStdin")),
+        container["Id"],
+        [str(word) for word in body["Cmd"]],
+        tty=bool(body.get("Tty")),
+        user=body.get("User") or "",
+        workdir=body.get("WorkingDir") or "",
+        env=list(body.get("Env") or ()),
+        privileged=bool(body.get("Privileged")),
+        stdin=bool(body.get("AttachStdin")),
         size=(size[1], size[0]) if size else (80, 24),
     )
     api.host.execs[key] = execution
-    api.world.tell_container(api.host, box, f"exec_create: {' '.join(execution.argv)}", execID=key)
-    return answer({"Id": key}, 201)
+    api.world.emit_container(api.host, container, f"exec_create: {' '.join(execution.argv)}", execID=key)
+    return json_response({"Id": key}, 201)
 
 
-def _need_running(box: Obj) -> None:
-    if box["State"]["Paused"]:
-        raise HttpError(409, f"container {box['Id']} is paused, unpause the container before exec")
-    if not box["State"]["Running"]:
-        raise HttpError(409, f"container {box['Id']} is not running")
+def _require_running(container: Obj) -> None:
+    if container["State"]["Paused"]:
+        raise HttpError(409, f"container {container['Id']} is paused, unpause the container before exec")
+    if not container["State"]["Running"]:
+        raise HttpError(409, f"container {container['Id']} is not running")
 
 
 def _find(api: Api, ref: str) -> Execution:
-    found = api.host.execs.get(ref)
-    if not isinstance(found, Execution):
+    execution = api.host.execs.get(ref)
+    if not isinstance(execution, Execution):
         raise HttpError(404, f"No such exec instance: {ref}")
-    return found
+    return execution
 
 
 @route("POST", "/exec/{id}/start")
 def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
     """Runs it on the connection of the request, which both sides then use for raw bytes."""
     execution = _find(api, ref)
-    given = request.json()
-    box = api.world.find_container(api.host, execution.container_id)
-    _need_running(box)
+    body = request.json()
+    container = api.world.find_container(api.host, execution.container_id)
+    _require_running(container)
     if execution.exit_code is not None or execution.running:
         raise HttpError(409, f"exec command {execution.id} has already run")
-    if given.get("ConsoleSize"):
-        execution.size = (given["ConsoleSize"][1], given["ConsoleSize"][0])
+    if body.get("ConsoleSize"):
+        execution.size = (body["ConsoleSize"][1], body["ConsoleSize"][0])
     upgrade = "upgrade" in request.headers.get("connection", "").lower()
     media = "raw-stream" if execution.tty else "multiplexed-stream"
     kind = {"Content-Type": f"application/vnd.docker.{media}"}
-    answer_head = (
+    response_head = (
         head(101, {**kind, "Connection": "Upgrade", "Upgrade": "tcp"}).replace(b"Switching Protocols", b"UPGRADED")
         if upgrade
         else head(200, kind)
     )
 
     async def hijacked(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        pipe = Pipe(reader, writer, tty=execution.tty, head=answer_head)
+        pipe = Pipe(reader, writer, tty=execution.tty, head=response_head)
         execution.running = True
         execution.pid = 60_000 + len(api.host.execs)
         what = " ".join(execution.argv)
-        api.world.tell_container(api.host, box, f"exec_start: {what}", execID=execution.id)
+        api.world.emit_container(api.host, container, f"exec_start: {what}", execID=execution.id)
         code = 137
         try:
-            execution.task = asyncio.ensure_future(run(api, execution, box, pipe))
+            execution.task = asyncio.ensure_future(run(api, execution, container, pipe))
             code = await execution.task
         except asyncio.CancelledError:
             if execution.running:
@@ -268,8 +270,8 @@ def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
             execution.running = False
             execution.exit_code = code
             execution.pid = 0
-            if box["Id"] in api.host.containers:
-                api.world.tell_container(api.host, box, "exec_die", execID=execution.id, exitCode=str(code))
+            if container["Id"] in api.host.containers:
+                api.world.emit_container(api.host, container, "exec_die", execID=execution.id, exitCode=str(code))
 
     return Hijack(hijacked)
 
@@ -289,4 +291,4 @@ def resize(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/exec/{id}/json")
 def inspect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    return answer(_find(api, ref).json())
+    return json_response(_find(api, ref).json())

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from backends.fake import boxes
+from backends.fake import container_ops
 from backends.fake.api import Api, route
 from backends.fake.engine_json import Obj, hex_id
-from backends.fake.http import HttpError, HttpRequest, HttpResponse, answer
+from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.fake.make.container import add_container
 from backends.fake.profiles import profile_of
 
@@ -15,45 +15,45 @@ _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quie
 @route("POST", "/containers/create")
 def create(api: Api, request: HttpRequest) -> HttpResponse:
     """Creates a container with its networks, ports and volumes; the image has to be there."""
-    world, host, given = api.world, api.host, request.json()
-    inside, image = given.get("HostConfig") or {}, str(given.get("Image", ""))
-    if not any(_whole(image) in found["RepoTags"] for found in host.images.values()):
-        raise HttpError(404, f"No such image: {_whole(image)}")
-    taken = {str(box["Name"])[1:] for box in host.containers.values()}
+    world, host, body = api.world, api.host, request.json()
+    host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
+    if not any(_with_tag(image) in found["RepoTags"] for found in host.images.values()):
+        raise HttpError(404, f"No such image: {_with_tag(image)}")
+    taken = {str(existing["Name"])[1:] for existing in host.containers.values()}
     name = request.query.get("name") or next(
         name for number in range(1000) for stem in _NAMES if (name := f"{stem}{number or ''}") not in taken
     )
     if name in taken:
         raise HttpError(409, f'Conflict. The container name "/{name}" is already in use by container "{name}".')
-    ends = (given.get("NetworkingConfig") or {}).get("EndpointsConfig") or {}
-    networks = ends or {str(inside.get("NetworkMode") or "default"): {}}
+    endpoints = (body.get("NetworkingConfig") or {}).get("EndpointsConfig") or {}
+    networks = endpoints or {str(host_config.get("NetworkMode") or "default"): {}}
     networks = {"bridge" if one == "default" else one: settings for one, settings in networks.items()}
-    found = [(world.find_network(host, one), settings or {}) for one, settings in networks.items()]
-    command = [*(given.get("Entrypoint") or ()), *(given.get("Cmd") or profile_of(image).command)]
-    mounts = [*map(_bind, inside.get("Binds") or ()), *map(_mount, inside.get("Mounts") or ())]
-    box = add_container(
+    attachments = [(world.find_network(host, one), settings or {}) for one, settings in networks.items()]
+    command = [*(body.get("Entrypoint") or ()), *(body.get("Cmd") or profile_of(image).command)]
+    mounts = [*map(_bind, host_config.get("Binds") or ()), *map(_mount, host_config.get("Mounts") or ())]
+    container = add_container(
         world,
         host,
         name,
         image,
         state="created",
-        labels=given.get("Labels"),
-        env=given.get("Env"),
+        labels=body.get("Labels"),
+        env=body.get("Env"),
         command=command,
-        ports=inside.get("PortBindings"),
+        ports=host_config.get("PortBindings"),
         mounts=mounts,
-        network_mode=str(inside.get("NetworkMode") or "default"),
-        restart=(inside.get("RestartPolicy") or {}).get("Name") or "no",
-        resources=(inside.get("NanoCpus") or 0, inside.get("Memory") or 0),
+        network_mode=str(host_config.get("NetworkMode") or "default"),
+        restart=(host_config.get("RestartPolicy") or {}).get("Name") or "no",
+        resources=(host_config.get("NanoCpus") or 0, host_config.get("Memory") or 0),
     )
-    box["Config"] |= {key: given[key] for key in ("Tty", "OpenStdin") if key in given}
-    world.tell_container(host, box, "create")
-    for network, settings in found:
-        boxes.connect(world, host, network, box, settings)
-    return answer({"Id": box["Id"], "Warnings": []}, 201)
+    container["Config"] |= {key: body[key] for key in ("Tty", "OpenStdin") if key in body}
+    world.emit_container(host, container, "create")
+    for network, settings in attachments:
+        container_ops.connect(world, host, network, container, settings)
+    return json_response({"Id": container["Id"], "Warnings": []}, 201)
 
 
-def _whole(image: str) -> str:
+def _with_tag(image: str) -> str:
     return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 
 
@@ -63,7 +63,7 @@ def _bind(text: str) -> Obj:
     return _mount({"Type": kind, "Source": source, "Target": target, "ReadOnly": "ro" in mode})
 
 
-def _mount(given: Obj) -> Obj:
-    named = {"Name": given.get("Source") or hex_id(str(given["Target"]))} if given["Type"] == "volume" else {}
-    found = {"Type": given["Type"], "Source": given.get("Source", ""), "Destination": given["Target"], **named}
-    return {**found, "Mode": "", "RW": not given.get("ReadOnly")}
+def _mount(spec: Obj) -> Obj:
+    named = {"Name": spec.get("Source") or hex_id(str(spec["Target"]))} if spec["Type"] == "volume" else {}
+    mount = {"Type": spec["Type"], "Source": spec.get("Source", ""), "Destination": spec["Target"], **named}
+    return {**mount, "Mode": "", "RW": not spec.get("ReadOnly")}

@@ -7,7 +7,7 @@ from collections import Counter
 from backends.fake.api import Api, route
 from backends.fake.engine_json import Obj
 from backends.fake.filters import container_tests, label, matcher, network_tests
-from backends.fake.http import HttpError, HttpRequest, HttpResponse, answer
+from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.fake.make.container import PATH
 from backends.fake.make.node import engine_info, engine_version
 from backends.fake.make.storage import VOLUME_SIZE
@@ -17,40 +17,45 @@ from backends.fake.rows import container_row, network_inspect, network_row, rows
 
 @route("GET", "/containers/json")
 def containers(api: Api, request: HttpRequest) -> HttpResponse:
-    given = dict(request.filters())
-    known = api.host.containers
+    filters = dict(request.filters())
+    candidates = api.host.containers
     # Hundreds of whole IDs are looked up: trying each on 10,000 containers would stall the events for a second.
-    if (ids := set(given.get("id", ()))) and ids <= known.keys():
-        known = {id: box for id, box in known.items() if id in ids}
-        del given["id"]
-    fits = matcher(given, container_tests(api.world, api.host))
-    everything = request.flag("all") or "status" in given
-    found = [c for c in known.values() if (everything or c["State"]["Running"]) and fits(c)]
+    if (ids := set(filters.get("id", ()))) and ids <= candidates.keys():
+        candidates = {id: obj for id, obj in candidates.items() if id in ids}
+        del filters["id"]
+    fits = matcher(filters, container_tests(api.world, api.host))
+    everything = request.flag("all") or "status" in filters
+    matching = [c for c in candidates.values() if (everything or c["State"]["Running"]) and fits(c)]
     limit = request.query.get("limit", "")
     if limit.isdigit() and int(limit):
-        found = found[: int(limit)]
+        matching = matching[: int(limit)]
     now = api.world.now()
     return rows(
-        api.world, "container", found, lambda c: c["Id"], lambda c: container_row(c, now), keep=api.world.frozen_rows
+        api.world,
+        "container",
+        matching,
+        lambda c: c["Id"],
+        lambda c: container_row(c, now),
+        cache=api.world.frozen_rows,
     )
 
 
 @route("GET", "/containers/{id}/json")
 def container(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    return answer(api.world.find_container(api.host, ref))
+    return json_response(api.world.find_container(api.host, ref))
 
 
 @route("GET", "/containers/{id}/top")
 def top(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    box = api.world.find_container(api.host, ref)
-    if not box["State"]["Running"]:
-        raise HttpError(409, f"container {box['Id']} is not running")
-    profile = profile_of(box["Config"]["Image"])
-    pid = box["State"]["Pid"]
-    first = " ".join([box["Path"], *box["Args"]])
+    obj = api.world.find_container(api.host, ref)
+    if not obj["State"]["Running"]:
+        raise HttpError(409, f"container {obj['Id']} is not running")
+    profile = profile_of(obj["Config"]["Image"])
+    pid = obj["State"]["Pid"]
+    first = " ".join([obj["Path"], *obj["Args"]])
     table = [(profile.user, str(pid), "0", first)]
     table += [(user, str(pid + 17 + n), str(pid), command) for n, (user, command) in enumerate(profile.processes)]
-    return answer(
+    return json_response(
         {
             "Titles": ["UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"],
             "Processes": [[u, p, pp, "0", "14:00", "?", "00:00:03", c] for u, p, pp, c in table],
@@ -61,16 +66,16 @@ def top(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 @route("GET", "/containers/{id}/changes")
 def changes(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     api.world.find_container(api.host, ref)
-    return answer([{"Path": "/tmp", "Kind": 0}])
+    return json_response([{"Path": "/tmp", "Kind": 0}])
 
 
 @route("GET", "/networks")
 def networks(api: Api, request: HttpRequest) -> HttpResponse:
     """Lists networks of this machine and, on a node of a swarm, those of the swarm that it knows."""
     world, host = api.world, api.host
-    known = [*host.networks.values(), *_swarm_networks(api)]
+    visible = [*host.networks.values(), *_swarm_networks(api)]
     fits = matcher(request.filters(), network_tests())
-    return rows(world, "network", filter(fits, known), lambda n: n["Id"], network_row)
+    return rows(world, "network", filter(fits, visible), lambda n: n["Id"], network_row)
 
 
 def _swarm_networks(api: Api) -> list[dict[str, object]]:
@@ -87,8 +92,8 @@ def _swarm_networks(api: Api) -> list[dict[str, object]]:
 
 @route("GET", "/networks/{id}")
 def network(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    found = api.world.find_network(api.host, ref)
-    return answer(network_inspect(api.world, api.host, found, verbose=request.flag("verbose")))
+    obj = api.world.find_network(api.host, ref)
+    return json_response(network_inspect(api.world, api.host, obj, verbose=request.flag("verbose")))
 
 
 @route("GET", "/volumes")
@@ -103,15 +108,15 @@ def volumes(api: Api, request: HttpRequest) -> HttpResponse:
             "dangling": lambda v, w: (v["Name"] not in used) == (w in ("true", "1")),
         },
     )
-    found = [v for v in api.host.volumes.values() if fits(v)]
-    return answer({"Volumes": found or None, "Warnings": None})
+    matching = [v for v in api.host.volumes.values() if fits(v)]
+    return json_response({"Volumes": matching or None, "Warnings": None})
 
 
 @route("GET", "/volumes/{name}")
 def volume(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     if ref not in api.host.volumes:
         raise HttpError(404, f"get {ref}: no such volume")
-    return answer(api.host.volumes[ref])
+    return json_response(api.host.volumes[ref])
 
 
 @route("GET", "/images/json")
@@ -124,34 +129,35 @@ def images(api: Api, request: HttpRequest) -> HttpResponse:
             "label": lambda i, w: label(i["Labels"], w),
         },
     )
-    found = filter(fits, api.host.images.values())
-    return rows(api.world, "image", found, lambda i: i["Id"], keep=api.world.frozen_rows)
+    matching = filter(fits, api.host.images.values())
+    return rows(api.world, "image", matching, lambda i: i["Id"], cache=api.world.frozen_rows)
 
 
 @route("GET", "/images/{image}/history")
 def history(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Steps that a made-up Dockerfile could have had."""
-    found = _image(api, ref)
+    obj = _image(api, ref)
     steps = (('CMD ["serve"]', 0.0), ("COPY app /app", 0.2), ("RUN install packages", 0.5), ("ADD rootfs.tar /", 0.3))
     layers = [
-        {"Created": found["Created"], "CreatedBy": made, "Size": int(found["Size"] * part)} for made, part in steps
+        {"Created": obj["Created"], "CreatedBy": instruction, "Size": int(obj["Size"] * part)}
+        for instruction, part in steps
     ]
-    return answer(layers)
+    return json_response(layers)
 
 
 @route("GET", "/images/{image}/json")
 def image(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    found = _image(api, ref)
-    profile = profile_of(found["RepoTags"][0] if found["RepoTags"] else "")
+    obj = _image(api, ref)
+    profile = profile_of(obj["RepoTags"][0] if obj["RepoTags"] else "")
     config = {"User": profile.user, "WorkingDir": profile.workdir, "Cmd": list(profile.command), "Env": [PATH]}
-    return answer({**found, "Os": "linux", "Architecture": "amd64", "Config": config})
+    return json_response({**obj, "Os": "linux", "Architecture": "amd64", "Config": config})
 
 
 def _image(api: Api, ref: str) -> Obj:
-    for found in api.host.images.values():
-        tags = found["RepoTags"]
-        if found["Id"] == ref or ref in tags or f"{ref}:latest" in tags or found["Id"].startswith(f"sha256:{ref}"):
-            return found
+    for obj in api.host.images.values():
+        tags = obj["RepoTags"]
+        if obj["Id"] == ref or ref in tags or f"{ref}:latest" in tags or obj["Id"].startswith(f"sha256:{ref}"):
+            return obj
     raise HttpError(404, f"No such image: {ref}")
 
 
@@ -166,25 +172,27 @@ def ping(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("GET", "/version")
 def version(api: Api, request: HttpRequest) -> HttpResponse:
-    return answer(engine_version(api.host))
+    return json_response(engine_version(api.host))
 
 
 @route("GET", "/info")
 def info(api: Api, request: HttpRequest) -> HttpResponse:
-    return answer(engine_info(api.world, api.host))
+    return json_response(engine_info(api.world, api.host))
 
 
 @route("GET", "/system/df")
 def disk(api: Api, request: HttpRequest) -> HttpResponse:
-    host, boxes = api.host, api.host.containers.values()
-    mounted = Counter(m.get("Name") for c in boxes for m in c["Mounts"])
-    held = Counter(c["Image"] for c in boxes)
+    host, all_containers = api.host, api.host.containers.values()
+    mounted = Counter(m.get("Name") for c in all_containers for m in c["Mounts"])
+    held = Counter(c["Image"] for c in all_containers)
     layers = sum(i["Size"] for i in host.images.values())
-    return answer(
+    return json_response(
         {
             "LayersSize": layers * 4 // 5,
             "Images": [{**i, "SharedSize": i["Size"] // 5, "Containers": held[key]} for key, i in host.images.items()],
-            "Containers": [{**container_row(c, api.world.now()), "SizeRw": len(c["Name"]) ** 5} for c in boxes],
+            "Containers": [
+                {**container_row(c, api.world.now()), "SizeRw": len(c["Name"]) ** 5} for c in all_containers
+            ],
             "Volumes": [
                 {**v, "UsageData": {"Size": VOLUME_SIZE * len(name), "RefCount": mounted[name]}}
                 for name, v in host.volumes.items()

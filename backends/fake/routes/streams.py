@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator, Callable
 
 from backends.fake import logstream
 from backends.fake.api import Api, route
-from backends.fake.engine_json import Obj, encode, nano
+from backends.fake.engine_json import Obj, encode, parse_time_ns
 from backends.fake.filters import Filters, event_matches
-from backends.fake.http import HttpError, HttpRequest, HttpResponse, Stream, answer
+from backends.fake.http import HttpError, HttpRequest, HttpResponse, Stream, json_response
 from backends.fake.stats import sample
 
 
@@ -17,19 +17,19 @@ from backends.fake.stats import sample
 def events(api: Api, request: HttpRequest) -> Stream:
     """Streams events: remembered ones since a time first, then new ones."""
     now = api.world.now()
-    given = request.filters()
-    event_matches(given, {"Type": "", "Action": "", "scope": "", "Actor": {"ID": "", "Attributes": {}}})
-    since = nano(request.query.get("since", ""), now)
-    until = nano(request.query.get("until", ""), now)
-    return Stream(_events(api, given, since, until))
+    filters = request.filters()
+    event_matches(filters, {"Type": "", "Action": "", "scope": "", "Actor": {"ID": "", "Attributes": {}}})
+    since = parse_time_ns(request.query.get("since", ""), now)
+    until = parse_time_ns(request.query.get("until", ""), now)
+    return Stream(_events(api, filters, since, until))
 
 
-async def _events(api: Api, given: Filters, since: int | None, until: int | None) -> AsyncIterator[bytes]:
+async def _events(api: Api, filters: Filters, since: int | None, until: int | None) -> AsyncIterator[bytes]:
     bus = api.host.bus
     subscription = bus.subscribe()
     try:
         past = bus.replay(since or 0) if since is not None or until is not None else []
-        yield _lines(given, past, until)
+        yield _lines(filters, past, until)
         while until is None or until > api.world.now() * 1e9:
             wait = None if until is None else max(0.0, until / 1e9 - api.world.now())
             try:
@@ -37,57 +37,57 @@ async def _events(api: Api, given: Filters, since: int | None, until: int | None
                     fresh = await subscription.take()
             except TimeoutError:
                 return
-            yield _lines(given, fresh, until)
+            yield _lines(filters, fresh, until)
     finally:
         bus.unsubscribe(subscription)
 
 
-def _lines(given: Filters, found: list[Obj], until: int | None) -> bytes:
+def _lines(filters: Filters, batch: list[Obj], until: int | None) -> bytes:
     return b"".join(
-        encode(e) + b"\n" for e in found if event_matches(given, e) and (until is None or e["timeNano"] <= until)
+        encode(e) + b"\n" for e in batch if event_matches(filters, e) and (until is None or e["timeNano"] <= until)
     )
 
 
 @route("GET", "/containers/{id}/logs")
 def container_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
     """Streams the log of one container, in frames unless it has a terminal."""
-    box = api.world.find_container(api.host, ref)
-    if not logstream.readable(box):
+    container = api.world.find_container(api.host, ref)
+    if not logstream.readable(container):
         raise HttpError(501, "configured logging driver does not support reading")
-    return logstream.open_log(api, request, lambda: [logstream.LogSource(box)], tty=box["Config"]["Tty"])
+    return logstream.open_log(api, request, lambda: [logstream.LogSource(container)], tty=container["Config"]["Tty"])
 
 
 @route("GET", "/services/{id}/logs", manager=True)
 def service_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
     """Streams the logs of all tasks of a service, as they come in."""
-    found = api.world.find("service", ref)
-    return _managed(api, request, lambda: api.world.tasks_of(found["ID"]), found["Spec"]["TaskTemplate"])
+    service = api.world.find("service", ref)
+    return _swarm_logs(api, request, lambda: api.world.tasks_of(service["ID"]), service["Spec"]["TaskTemplate"])
 
 
 @route("GET", "/tasks/{id}/logs", manager=True)
 def task_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
-    found = api.world.find("task", ref)
-    return _managed(api, request, lambda: [found], found["Spec"])
+    task = api.world.find("task", ref)
+    return _swarm_logs(api, request, lambda: [task], task["Spec"])
 
 
-def _managed(api: Api, request: HttpRequest, tasks: Callable[[], list[Obj]], spec: Obj) -> Stream:
+def _swarm_logs(api: Api, request: HttpRequest, tasks: Callable[[], list[Obj]], spec: Obj) -> Stream:
     tty = bool((spec.get("ContainerSpec") or {}).get("TTY"))
-    find, said = logstream.of_tasks(api.world, tasks), logstream.silent(api.world, tasks())
-    return logstream.open_log(api, request, find, tty=tty, swarm=True, said=said)
+    find, warning = logstream.of_tasks(api.world, tasks), logstream.incomplete_log_warning(api.world, tasks())
+    return logstream.open_log(api, request, find, tty=tty, swarm=True, final_message=warning)
 
 
 @route("GET", "/containers/{id}/stats")
 def stats(api: Api, request: HttpRequest, ref: str) -> Stream | HttpResponse:
     """Streams a container's resource usage, once a second or once."""
-    box = api.world.find_container(api.host, ref)
+    container = api.world.find_container(api.host, ref)
     if request.flag("stream", default=True):
-        return Stream(_stats(api, box))
-    return answer(sample(api.world, box, 0))
+        return Stream(_stats(api, container))
+    return json_response(sample(api.world, container, 0))
 
 
-async def _stats(api: Api, box: Obj) -> AsyncIterator[bytes]:
+async def _stats(api: Api, container: Obj) -> AsyncIterator[bytes]:
     number = 0
-    while box["Id"] in api.host.containers:
-        yield encode(sample(api.world, box, number)) + b"\n"
+    while container["Id"] in api.host.containers:
+        yield encode(sample(api.world, container, number)) + b"\n"
         number += 1
         await asyncio.sleep(1.0)

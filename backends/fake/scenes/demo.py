@@ -6,41 +6,43 @@ from typing import Any
 
 from backends.fake import script
 from backends.fake.scenario import Scene
-from backends.fake.scenes.demo_ground import lay
-from backends.fake.scenes.demo_services import PERMISSION_DENIED, pinned, raise_services
-from backends.fake.scenes.demo_tasks import named, populate
+from backends.fake.scenes.demo_base import add_infrastructure
+from backends.fake.scenes.demo_services import PERMISSION_DENIED, add_services, pinned
+from backends.fake.scenes.demo_tasks import populate, service_named
 from backends.fake.world import World
 from backends.wire import rfc3339
 
 
-def scene(world: World, *, living: bool) -> Scene:
+def scene(world: World, *, live: bool) -> Scene:
     """Creates the demo's world; ``living`` makes it change all the time."""
-    lay(world)
-    raise_services(world)
+    add_infrastructure(world)
+    add_services(world)
     populate(world)
     world.failing = [("shop/worker:1.10", 126, PERMISSION_DENIED)]
     _history(world)
     result = Scene(world, "manager-1")
-    if living:
-        script.begin(result)
+    if live:
+        script.start(result)
     return result
 
 
 def _history(world: World) -> None:
     """Adds the last half hour's events to the rings of their engines; times are seconds before 14:32:07."""
 
-    def node(ago: float, name: str, **told: str) -> None:
-        world.tell_past("node", "update", world.hosts[name].node_id, ago, {"name": name, **_dotted(told)})
+    def node(ago: float, name: str, **attributes: str) -> None:
+        world.emit_past("node", "update", world.hosts[name].node_id, ago, {"name": name, **_dotted(attributes)})
 
-    def service(ago: float, name: str, **told: str) -> None:
-        world.tell_past("service", "update", named(world, name)["ID"], ago, {"name": name, **_dotted(told)})
+    def service(ago: float, name: str, **attributes: str) -> None:
+        world.emit_past(
+            "service", "update", service_named(world, name)["ID"], ago, {"name": name, **_dotted(attributes)}
+        )
 
     secret = next(s for s in world.secrets.values() if s["Spec"]["Name"] == "shop_db_v4")
     past: list[tuple[float, Any]] = [
         (1813.0, lambda a: node(a, "manager-3", reachability_old="reachable", reachability_new="unreachable")),
         (1801.0, lambda a: node(a, "manager-3", reachability_old="unreachable", reachability_new="reachable")),
         (1260.0, lambda a: node(a, "manager-2")),
-        (669.0, lambda a: world.tell_past("secret", "create", secret["ID"], a, {"name": "shop_db_v4"})),
+        (669.0, lambda a: world.emit_past("secret", "create", secret["ID"], a, {"name": "shop_db_v4"})),
         (
             665.0,
             lambda a: service(
@@ -57,29 +59,29 @@ def _history(world: World) -> None:
         ),
         (43.0, lambda a: service(a, "shop_api", updatestate_old="completed", updatestate_new="updating")),
     ]
-    for ago, tell in past:
-        tell(ago)
+    for ago, record in past:
+        record(ago)
     _container_history(world)
 
 
-def _dotted(told: dict[str, str]) -> dict[str, str]:
-    return {key.replace("_", "."): value for key, value in told.items()}
+def _dotted(attributes: dict[str, str]) -> dict[str, str]:
+    return {key.replace("_", "."): value for key, value in attributes.items()}
 
 
 def _container_history(world: World) -> None:
     """Adds the containers' events, from their creation and their end, on each machine in order."""
     now = world.now()
     for host in world.hosts.values():
-        found: list[tuple[float, str, dict[str, Any], dict[str, str]]] = []
-        for box in host.containers.values():
-            state = box["State"]
+        events: list[tuple[float, str, dict[str, Any], dict[str, str]]] = []
+        for container in host.containers.values():
+            state = container["State"]
             started = rfc3339.parse(state["StartedAt"]) or 0.0
             ended = rfc3339.parse(state["FinishedAt"]) or 0.0
             if now - started < 1900:
-                found.append((now - started, "start", box, {}))
+                events.append((now - started, "start", container, {}))
             if ended and now - ended < 1900:
-                found.append((now - ended, "die", box, {"exitCode": str(state["ExitCode"])}))
+                events.append((now - ended, "die", container, {"exitCode": str(state["ExitCode"])}))
             if "Health" in state and now - started < 1900 and state["Running"]:
-                found.append((now - started - 3.0, "health_status: healthy", box, {}))
-        for ago, action, box, more in sorted(found, key=lambda f: -f[0]):
-            world.tell_past_container(host, box, action, max(0.5, ago), more)
+                events.append((now - started - 3.0, "health_status: healthy", container, {}))
+        for ago, action, container, more in sorted(events, key=lambda f: -f[0]):
+            world.emit_past_container(host, container, action, max(0.5, ago), more)

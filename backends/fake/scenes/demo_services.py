@@ -7,7 +7,7 @@ import copy
 from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.make.service import SECOND, add_service, port, rollout, spec
 from backends.fake.make.storage import config_ref, secret_ref, volume_mount
-from backends.fake.scenes.demo_ground import DAY, HOUR
+from backends.fake.scenes.demo_base import DAY, HOUR
 from backends.fake.world import World
 
 PERMISSION_DENIED = (
@@ -41,15 +41,15 @@ def _secret(world: World, name: str) -> Obj:
     return next(s for s in world.secrets.values() if s["Spec"]["Name"] == name)
 
 
-def raise_services(world: World) -> None:
+def add_services(world: World) -> None:
     """Adds all services, without tasks."""
-    _alone(world)
+    _standalone(world)
     _edge(world)
     _observe(world)
     _shop(world)
 
 
-def _done(world: World, service: Obj, ago: float, took: float, image: str = "") -> None:
+def _record_update(world: World, service: Obj, ago: float, took: float, image: str = "") -> None:
     """Records a completed update from another image, ``ago`` seconds ago."""
     service["UpdateStatus"] = {
         "State": "completed",
@@ -63,13 +63,13 @@ def _done(world: World, service: Obj, ago: float, took: float, image: str = "") 
         service["PreviousSpec"] = previous
 
 
-def _alone(world: World) -> None:
-    own = _net(world, "myoverlaynetwork")
+def _standalone(world: World) -> None:
+    overlay = _net(world, "myoverlaynetwork")
     webapp = spec(
         "webapp1",
         pinned("hshar/webapp:latest"),
         replicas=3,
-        networks=[(own, [])],
+        networks=[(overlay, [])],
         ports=[port(8001, 80)],
         env=["DB_HOST=mysql", "DB_NAME=courses"],
         configs=[config_ref(_config(world, "webapp1_php.ini"), "/usr/local/etc/php/php.ini")],
@@ -79,11 +79,11 @@ def _alone(world: World) -> None:
         update=rollout(1, 10.0),
     )
     service = add_service(world, webapp, age=12 * DAY, updated=2 * DAY)
-    _done(world, service, 2 * DAY, 41.0, "hshar/webapp:1.3")
+    _record_update(world, service, 2 * DAY, 41.0, "hshar/webapp:1.3")
     mysql = spec(
         "mysql",
         pinned("hshar/mysql:5.5"),
-        networks=[(own, [])],
+        networks=[(overlay, [])],
         ports=[port(3306, 3306)],
         env=["MYSQL_DATABASE=courses"],
         mounts=[volume_mount("mysql-data", "/var/lib/mysql")],
@@ -194,7 +194,7 @@ def _shop(world: World) -> None:
         constraints=["node.labels.tier==web"],
         limits=(0.5, 128),
     )
-    _done(world, add_service(world, web, age=34 * DAY, updated=9 * DAY), 9 * DAY, 95.0, "shop/web:5.0.3")
+    _record_update(world, add_service(world, web, age=34 * DAY, updated=9 * DAY), 9 * DAY, 95.0, "shop/web:5.0.3")
     _api(world, frontend, backend, db)
     worker = spec(
         "shop_worker",
@@ -207,7 +207,7 @@ def _shop(world: World) -> None:
         update=rollout(1, 0.0, "continue"),
     )
     worker["Labels"]["com.docker.stack.image"] = "shop/worker:1.9"
-    _done(world, add_service(world, worker, age=34 * DAY, updated=665.0), 600.0, 65.0, "shop/worker:1.9")
+    _record_update(world, add_service(world, worker, age=34 * DAY, updated=665.0), 600.0, 65.0, "shop/worker:1.9")
     postgres = spec(
         "shop_postgres",
         pinned("postgres:16.4"),
@@ -255,9 +255,9 @@ def _api(world: World, frontend: str, backend: str, db: Obj) -> None:
     api["Labels"]["com.docker.stack.image"] = "shop/api:2.7.4"
     service = add_service(world, api, age=34 * DAY, updated=9.0, key=swarm_id("service/shop_api", "w7m2q0x9c4t1"))
     previous = copy.deepcopy(api)
-    box = previous["TaskTemplate"]["ContainerSpec"]
-    box["Image"] = pinned("shop/api:2.8.0")
-    box["Env"][1] = "DB_POOL=40"
-    box["Configs"] = [config_ref(_config(world, "shop_api_toml_v6"), "/app/api.toml")]
+    container_spec = previous["TaskTemplate"]["ContainerSpec"]
+    container_spec["Image"] = pinned("shop/api:2.8.0")
+    container_spec["Env"][1] = "DB_POOL=40"
+    container_spec["Configs"] = [config_ref(_config(world, "shop_api_toml_v6"), "/app/api.toml")]
     service["PreviousSpec"] = previous
     service["UpdateStatus"] = {"State": "updating", "StartedAt": world.stamp(43.0), "Message": "update in progress"}

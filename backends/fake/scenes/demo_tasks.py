@@ -6,7 +6,7 @@ from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.make.container import add_container, task_container
 from backends.fake.make.storage import add_image
 from backends.fake.make.task import add_attachment, add_task, attach, endpoint_json
-from backends.fake.scenes.demo_ground import DAY, HOUR, MINUTE, WORKER_5_DOWN
+from backends.fake.scenes.demo_base import DAY, HOUR, MINUTE, WORKER_5_DOWN
 from backends.fake.scenes.demo_services import NO_NODE, NO_SUCH_HOST, PERMISSION_DENIED
 from backends.fake.world import World
 
@@ -54,7 +54,7 @@ _WORKER_PAST = [
 ]
 
 
-def named(world: World, name: str) -> Obj:
+def service_named(world: World, name: str) -> Obj:
     return next(s for s in world.services.values() if s["Spec"]["Name"] == name)
 
 
@@ -67,13 +67,20 @@ def populate(world: World) -> None:
     for name, slot in _LOST:
         key = swarm_id(f"lost/{name}/{slot}")
         task = add_task(
-            world, named(world, name), slot, node="worker-5", state="running", desired="shutdown", age=9 * DAY, key=key
+            world,
+            service_named(world, name),
+            slot,
+            node="worker-5",
+            state="running",
+            desired="shutdown",
+            age=9 * DAY,
+            key=key,
         )
         task_container(world, task, since=9 * DAY)
         _keep_to_metrics(world, task)
     add_task(
         world,
-        named(world, "observe_loki"),
+        service_named(world, "observe_loki"),
         1,
         state="pending",
         error=NO_NODE,
@@ -83,7 +90,7 @@ def populate(world: World) -> None:
     lost = swarm_id("lost/observe_loki/1")
     add_task(
         world,
-        named(world, "observe_loki"),
+        service_named(world, "observe_loki"),
         1,
         node="worker-5",
         state="shutdown",
@@ -92,7 +99,7 @@ def populate(world: World) -> None:
         since=WORKER_5_DOWN,
         key=lost,
     )
-    job = named(world, "backup-nightly")
+    job = service_named(world, "backup-nightly")
     done = add_task(
         world, job, 1, node="manager-2", state="complete", desired="complete", age=9.5 * HOUR, since=9.4 * HOUR
     )
@@ -100,7 +107,7 @@ def populate(world: World) -> None:
     task_container(world, done, state="exited", since=9.4 * HOUR)
     _api(world)
     _worker(world)
-    _by_hand(world)
+    _standalone_containers(world)
     for host in world.hosts.values():
         for image in sorted({c["Config"]["Image"].partition("@")[0] for c in host.containers.values()}):
             add_image(world, host, image, mebibytes=40 + len(image) * 9)
@@ -119,7 +126,7 @@ def _keep_to_metrics(world: World, task: Obj) -> None:
 def _run(world: World, name: str, slot: int, node: str, age: float, head: str, fixed: dict[str, str]) -> Obj:
     task = add_task(
         world,
-        named(world, name),
+        service_named(world, name),
         slot,
         node=node,
         state="running",
@@ -133,7 +140,7 @@ def _run(world: World, name: str, slot: int, node: str, age: float, head: str, f
 
 
 def _api(world: World) -> None:
-    service = named(world, "shop_api")
+    service = service_named(world, "shop_api")
     old = service["PreviousSpec"]["TaskTemplate"]
     for slot, node, age in ((1, "worker-1", 31.0), (2, "worker-2", 22.0), (3, "manager-2", 13.0)):
         task = add_task(world, service, slot, node=node, state="running", age=age + 6, since=age)
@@ -174,7 +181,7 @@ def _api(world: World) -> None:
 
 
 def _worker(world: World) -> None:
-    service = named(world, "shop_worker")
+    service = service_named(world, "shop_worker")
     old = service["PreviousSpec"]["TaskTemplate"]
     first = add_task(world, service, 1, node="worker-2", state="running", age=34 * DAY, since=34 * DAY, spec=old)
     task_container(world, first, since=34 * DAY, key=hex_id("worker1", "9f2c81d07a44"))
@@ -228,7 +235,7 @@ def _worker(world: World) -> None:
         )
 
 
-def _by_hand(world: World) -> None:
+def _standalone_containers(world: World) -> None:
     """Adds containers without a service: seven exporters fill up observe_metrics, 27 of its 29 addresses.
 
     They are on the default engine: containers attached by hand on other nodes are not in any listing.
@@ -245,18 +252,18 @@ def _by_hand(world: World) -> None:
         ("postgres-exporter", "prom/postgres-exporter:v0.15.0"),
     ):
         address = world.address(metrics["Id"]) or ""
-        end = endpoint_json(f"{node}/{name}", metrics, address, [name])
-        box = add_container(
+        endpoint = endpoint_json(f"{node}/{name}", metrics, address, [name])
+        container = add_container(
             world,
             world.hosts[node],
             name,
             image,
             age=19 * DAY,
-            networks={"observe_metrics": end},
+            networks={"observe_metrics": endpoint},
             restart="unless-stopped",
             network_mode="observe_metrics",
         )
-        add_attachment(world, box["Id"], metrics["Id"], node, address)
+        add_attachment(world, container["Id"], metrics["Id"], node, address)
     _local(world, "manager-2", "adminer", "adminer:4.8.1", 9 * DAY, 4, ports=(8080, 8080))
     _local(world, "manager-1", "registry-cache", "registry:2.8.3", 41 * DAY, 2, ports=(5000, 5000))
     _local(world, "manager-1", "cert-watcher", "gcr.io/distroless/static:nonroot", 5 * DAY, 3)
@@ -284,7 +291,7 @@ def _local(
     one."""
     host = world.hosts[node]
     net = next(n for n in host.networks.values() if n["Name"] == network)
-    end = endpoint_json(f"{node}/{name}", net, f"172.17.0.{last}/16" if last else "")
+    endpoint = endpoint_json(f"{node}/{name}", net, f"172.17.0.{last}/16" if last else "")
     bound: dict[str, list[Obj] | None] = (
         {f"{ports[1]}/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(ports[0])}]} if ports else {}
     )
@@ -294,7 +301,7 @@ def _local(
         name,
         image,
         age=age,
-        networks={network: end},
+        networks={network: endpoint},
         state="running" if code is None else "exited",
         exit_code=code or 0,
         ports=bound,

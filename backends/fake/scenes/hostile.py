@@ -27,7 +27,7 @@ def scene(world: World) -> Scene:
         key = swarm_id(f"network/{n}")
         add_network(world, text or "n", f"10.9.{n}.0/24", attachable=True, options={text: text}, key=key)
         world.networks[key]["Labels"] = {text: text}
-        given = spec(
+        service_spec = spec(
             text,
             f"img{n}{text}:1",
             networks=[(key, [text])],
@@ -36,7 +36,7 @@ def scene(world: World) -> Scene:
             constraints=[text],
             command=[text],
         )
-        service = add_service(world, given, age=60.0, key=swarm_id(f"service/{n}"))
+        service = add_service(world, service_spec, age=60.0, key=swarm_id(f"service/{n}"))
         service["UpdateStatus"] = {"State": "paused", "Message": text, "StartedAt": world.stamp(9)}
         task = add_task(world, service, 1, node=host.name, state="running", age=60.0)
         task_container(world, task, since=60.0, health="unhealthy")
@@ -44,7 +44,7 @@ def scene(world: World) -> Scene:
             world, service, 1, node=host.name, state="failed", desired="shutdown", error=text, message=text, age=30.0
         )
         task_container(world, failed, state="exited", exit_code=1, error=text, since=30.0)
-        box = add_container(
+        container = add_container(
             world,
             host,
             f"by-hand-{n}{text}",
@@ -54,7 +54,7 @@ def scene(world: World) -> Scene:
             env=[f"X={text}"],
             networks={text: endpoint_json(str(n), world.networks[key], f"10.9.{n}.9/24", [text])},
         )
-        world.tell_container(host, box, f"exec_create: {text}", execID="1")
+        world.emit_container(host, container, f"exec_create: {text}", execID="1")
         add_local_network(world, host, f"local-{n}{text}", f"172.30.{n}.0/24", labels={text: text})
         add_volume(world, host, f"vol-{n}{text}", labels={text: text}, options={text: text})
         add_image(world, host, f"img{n}{text}:1")

@@ -11,23 +11,23 @@ from backends.fake.make.storage import add_image, add_volume
 from backends.fake.make.task import endpoint_json
 from backends.fake.scenario import Scene
 from backends.fake.scenes import demo
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 
 def scene(world: World, name: str) -> Scene:
     """Creates one of ``plain worker no-quorum empty``."""
     if name == "worker":
-        made = demo.scene(world, living=True)
-        made.host = "worker-3"
-        return made
+        result = demo.scene(world, live=True)
+        result.host = "worker-3"
+        return result
     if name == "no-quorum":
-        made = demo.scene(world, living=False)
+        result = demo.scene(world, live=False)
         world.quorum = False
         for host in ("manager-2", "manager-3"):
             node = world.nodes[world.hosts[host].node_id]
             node["Status"]["State"] = "down"
             node["ManagerStatus"]["Reachability"] = "unreachable"
-        return made
+        return result
     if name == "empty":
         add_cluster(world, "empty", age=40.0)
         add_node(world, "mgr", "192.168.7.20", role="manager", leader=True, cpus=4, memory=8 << 30, age=40.0)
@@ -38,7 +38,7 @@ def scene(world: World, name: str) -> Scene:
 
 
 def _plain(world: World) -> Scene:
-    host = Host("box", "192.168.7.21")
+    host = FakeHost("box", "192.168.7.21")
     host.info.update({"NCPU": 4, "MemTotal": 16 << 30, "_network_plugins": []})
     world.hosts["box"] = host
     add_builtin_networks(world, host, swarm=False)

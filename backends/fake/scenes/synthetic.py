@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import copy
 
-from backends.fake import boxes
+from backends.fake import container_ops
 from backends.fake.engine_json import Obj, encode, hex_id, swarm_id
 from backends.fake.make.cluster import add_cluster
 from backends.fake.make.container import add_container
@@ -20,7 +20,7 @@ from backends.fake.world import World
 
 #: A single manager: other nodes would be looked for over SSH, whose cost is not what is measured.
 _NODES = 1
-_EVERY = 0.01
+_BATCH_INTERVAL = 0.01
 """Seconds between two batches of events."""
 
 
@@ -49,7 +49,7 @@ def scene(world: World, count: int, rate: float) -> Scene:
     _warm(world)
     world.event_rate = rate
     result = Scene(world, "node-1")
-    result.life.append(_Events(result, networks).run)
+    result.background.append(_Events(result, networks).run)
     return result
 
 
@@ -57,8 +57,8 @@ def _warm(world: World) -> None:
     """Renders all rows once, so that a bench does not time this program instead of its client."""
     now = world.now()
     rendered = world.rendered
-    for key, box in world.hosts["node-1"].containers.items():
-        rendered["container", key] = encode(container_row(box, now))
+    for key, container in world.hosts["node-1"].containers.items():
+        rendered["container", key] = encode(container_row(container, now))
     for key, task in world.tasks.items():
         rendered["task", key] = encode(task)
     for key, service in world.services.items():
@@ -74,7 +74,9 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
     name = f"{stack}_svc-{n:04}"
     image = f"registry.example/team/app-{n % 40}:1.{n % 7}"
     key = swarm_id(f"service/{name}")
-    given = spec(name, image, stack=stack, replicas=replicas, networks=[(network["Id"], ["svc"])], env=[f"N={n}"])
+    service_spec = spec(
+        name, image, stack=stack, replicas=replicas, networks=[(network["Id"], ["svc"])], env=[f"N={n}"]
+    )
     base = network["IPAM"]["Config"][0]["Subnet"].rpartition(".")[0]
     world.balancers[network["Id"], host.name] = f"{base}.254"
     world.services[key] = {
@@ -82,9 +84,9 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
         "Version": {"Index": world.next_index()},
         "CreatedAt": world.stamp(86400.0),
         "UpdatedAt": world.stamp(3600.0),
-        "Spec": given,
+        "Spec": service_spec,
         "Endpoint": {
-            "Spec": given["EndpointSpec"],
+            "Spec": service_spec["EndpointSpec"],
             "VirtualIPs": [{"NetworkID": network["Id"], "Addr": f"{base}.2/24"}],
         },
     }
@@ -92,7 +94,7 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
     stamp = world.stamp(3600.0)
     for slot in range(1, replicas + 1):
         task_id = swarm_id(f"task/{name}/{slot}")
-        box_id = hex_id(f"box/{name}/{slot}")
+        container_id = hex_id(f"box/{name}/{slot}")
         address = f"{base}.{slot + 2}/24"
         labels = {
             "com.docker.stack.namespace": stack,
@@ -111,7 +113,7 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
             age=3600.0,
             labels=labels,
             networks={network["Name"]: endpoint_json(task_id, network, address)},
-            key=box_id,
+            key=container_id,
         )
         world.put_task(
             {
@@ -120,7 +122,7 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
                 "CreatedAt": stamp,
                 "UpdatedAt": stamp,
                 "Labels": {},
-                "Spec": given["TaskTemplate"],
+                "Spec": service_spec["TaskTemplate"],
                 "ServiceID": key,
                 "Slot": slot,
                 "NodeID": host.node_id,
@@ -128,7 +130,7 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
                     "Timestamp": stamp,
                     "State": "running",
                     "Message": "started",
-                    "ContainerStatus": {"ContainerID": box_id, "PID": 4000 + slot, "ExitCode": 0},
+                    "ContainerStatus": {"ContainerID": container_id, "PID": 4000 + slot, "ExitCode": 0},
                 },
                 "DesiredState": "running",
                 "NetworksAttachments": [{"Network": attached, "Addresses": [address]}],
@@ -142,7 +144,7 @@ class _Events:
     def __init__(self, scene: Scene, networks: list[Obj]) -> None:
         self._world = scene.world
         self._host = scene.world.hosts["node-1"]
-        self._boxes = list(self._host.containers.values())
+        self._containers = list(self._host.containers.values())
         self._services = list(scene.world.services.values())
         self._networks = networks
         self._number = 0
@@ -150,39 +152,45 @@ class _Events:
     async def run(self) -> None:
         """Runs until it is cancelled."""
         loop = asyncio.get_running_loop()
-        begun = loop.time()
+        last = loop.time()
         owed = 0.0
         while True:
-            await asyncio.sleep(_EVERY)
+            await asyncio.sleep(_BATCH_INTERVAL)
             now = loop.time()
-            owed += (now - begun) * self._world.event_rate
-            begun = now
+            owed += (now - last) * self._world.event_rate
+            last = now
             # after a stall the missed events are skipped: a bench wants a rate, not a burst
             for _ in range(min(int(owed), int(self._world.event_rate) or 1)):
-                self._one()
+                self._emit_event()
             owed -= int(owed)
 
-    def _one(self) -> None:
+    def _emit_event(self) -> None:
         world, host = self._world, self._host
         self._number += 1
         dice = self._number % 10
-        box = world.random.choice(self._boxes)
+        container = world.random.choice(self._containers)
         if dice < 6:
             action = ("exec_create: sh -c check", "exec_start: sh -c check", "exec_die")[self._number % 3]
             more = {"exitCode": "0"} if action == "exec_die" else {}
-            world.tell_container(host, box, action, execID=hex_id(f"exec/{self._number}"), **more)
+            world.emit_container(host, container, action, execID=hex_id(f"exec/{self._number}"), **more)
         elif dice < 8:
-            if box["State"]["Running"]:
-                boxes.die(world, host, box, 0)
+            if container["State"]["Running"]:
+                container_ops.die(world, host, container, 0)
             else:
-                boxes.start(world, host, box)
+                container_ops.start(world, host, container)
         elif dice < 9:
             network = world.random.choice(self._networks)
-            world.tell(
-                host, "network", "connect", network["Id"], container=box["Id"], name=network["Name"], type="overlay"
+            world.emit(
+                host,
+                "network",
+                "connect",
+                network["Id"],
+                container=container["Id"],
+                name=network["Name"],
+                type="overlay",
             )
         else:
             service = world.random.choice(self._services)
             service["Spec"] = copy.copy(service["Spec"])
             world.changed("service", service)
-            world.tell_swarm("service", "update", service["ID"], {"name": service["Spec"]["Name"]})
+            world.emit_swarm("service", "update", service["ID"], {"name": service["Spec"]["Name"]})

@@ -17,7 +17,7 @@ class ShellState:
 
     def __init__(
         self,
-        box: Obj,
+        container: Obj,
         files: Files,
         *,
         name: str = "sh",
@@ -30,35 +30,41 @@ class ShellState:
         resolve: Callable[[str], str] = lambda name: "",
         pings: Callable[[str], bool] = lambda address: True,
     ) -> None:
-        self.box = box
+        self.container = container
         self.files = files
-        self.profile = profile_of(box["Config"]["Image"])
+        self.profile = profile_of(container["Config"]["Image"])
         self.name = name
         self.tty = tty
         self.user = user.partition(":")[0] or self.profile.user
-        self.cwd = workdir or box["Config"]["WorkingDir"] or "/"
-        self.hostname = box["Config"]["Hostname"]
+        self.cwd = workdir or container["Config"]["WorkingDir"] or "/"
+        self.hostname = container["Config"]["Hostname"]
         self.now = now
         self.size = size
         self.resolve, self.pings = resolve, pings
         self.running = ""
         self.history: list[str] = []
-        pairs = [*box["Config"]["Env"], f"HOSTNAME={self.hostname}", f"HOME=/{'root' if self.user == 'root' else ''}"]
+        pairs = [
+            *container["Config"]["Env"],
+            f"HOSTNAME={self.hostname}",
+            f"HOME=/{'root' if self.user == 'root' else ''}",
+        ]
         self.env = dict(p.split("=", 1) for p in [*pairs, *(["TERM=xterm"] if tty else []), *(env or [])] if "=" in p)
-        self.addresses = {n: e["IPAddress"] for n, e in box["NetworkSettings"]["Networks"].items() if e["IPAddress"]}
+        self.addresses = {
+            n: e["IPAddress"] for n, e in container["NetworkSettings"]["Networks"].items() if e["IPAddress"]
+        }
 
-    def path(self, given: str) -> str:
+    def path(self, path: str) -> str:
         home = self.env.get("HOME", "/root")
-        given = home + given[1:] if given == "~" or given.startswith("~/") else given
-        return posixpath.normpath(posixpath.join(self.cwd, given))
+        path = home + path[1:] if path == "~" or path.startswith("~/") else path
+        return posixpath.normpath(posixpath.join(self.cwd, path))
 
-    def complain(self, text: str) -> str:
+    def format_error(self, text: str) -> str:
         """Words an error of the shell itself."""
         return f"bash: {text}\n" if self.name == "bash" else f"{self.name}: {text}\n"
 
     def processes(self) -> list[tuple[int, str, str]]:
         """Returns (pid, user, command) as seen from inside."""
-        first = " ".join([self.box["Path"], *self.box["Args"]])
+        first = " ".join([self.container["Path"], *self.container["Args"]])
         rows = [(1, self.profile.user, first)]
         rows += [(17 + n, user, what) for n, (user, what) in enumerate(self.profile.processes)]
         return [*rows, (112, self.user, self.name), (119, self.user, self.running)]
@@ -119,9 +125,9 @@ def _printf(sh: ShellState, args: list[str], stdin: str) -> Result:
 def _cd(sh: ShellState, args: list[str], stdin: str) -> Result:
     target = sh.path(args[0] if args else sh.env.get("HOME", "/root"))
     if not sh.files.exists(target):
-        return 1, sh.complain(f"cd: can't cd to {args[0]}: No such file or directory")
+        return 1, sh.format_error(f"cd: can't cd to {args[0]}: No such file or directory")
     if not sh.files.is_directory(target):
-        return 1, sh.complain(f"cd: {args[0]}: Not a directory")
+        return 1, sh.format_error(f"cd: {args[0]}: Not a directory")
     sh.cwd = target
     return 0, ""
 
@@ -130,16 +136,16 @@ def _cd(sh: ShellState, args: list[str], stdin: str) -> Result:
 def _ls(sh: ShellState, args: list[str], stdin: str) -> Result:
     flags, paths = options(args)
     out, code = [], 0
-    for given in paths or ["."]:
-        path = sh.path(given)
+    for arg in paths or ["."]:
+        path = sh.path(arg)
         if not sh.files.exists(path):
-            out.append(f"ls: {given}: No such file or directory\n")
+            out.append(f"ls: {arg}: No such file or directory\n")
             code = 1
             continue
-        names = sh.files.names(path) if sh.files.is_directory(path) else [given]
+        names = sh.files.names(path) if sh.files.is_directory(path) else [arg]
         shown = [n for n in names if "a" in flags or not n.startswith(".")]
         if "l" in flags:
-            out += [_long(sh, posixpath.join(path, n) if n != given else path, n) for n in shown]
+            out += [_long(sh, posixpath.join(path, n) if n != arg else path, n) for n in shown]
         elif "1" in flags or not sh.tty:
             out += [f"{n}\n" for n in shown]
         else:
@@ -156,16 +162,16 @@ def _long(sh: ShellState, path: str, name: str) -> str:
 @command("cat", "less", "more")
 def _cat(sh: ShellState, args: list[str], stdin: str) -> Result:
     out, code = [] if args else [stdin], 0
-    for given in args:
-        path = sh.path(given)
+    for arg in args:
+        path = sh.path(arg)
         text = sh.files.read(path)
-        if given == "-":
+        if arg == "-":
             out.append(stdin)
         elif sh.files.is_directory(path):
-            out.append(f"cat: read error: Is a directory: {given}\n")
+            out.append(f"cat: read error: Is a directory: {arg}\n")
             code = 1
         elif text is None:
-            out.append(f"cat: can't open '{given}': No such file or directory\n")
+            out.append(f"cat: can't open '{arg}': No such file or directory\n")
             code = 1
         else:
             out.append(text)
@@ -177,7 +183,7 @@ def _text(sh: ShellState, paths: list[str], stdin: str) -> str:
 
 
 @command("head", "tail")
-def _ends(sh: ShellState, args: list[str], stdin: str) -> Result:
+def _head_or_tail(sh: ShellState, args: list[str], stdin: str) -> Result:
     count, rest = 10, list(args)
     if len(rest) > 1 and rest[0] == "-n":
         count, rest = int(rest[1]) if rest[1].isdigit() else 10, rest[2:]
@@ -192,9 +198,9 @@ def _grep(sh: ShellState, args: list[str], stdin: str) -> Result:
     flags, rest = options(args)
     if not rest:
         return 2, "Usage: grep PATTERN [FILE]...\n"
-    wanted = rest[0].lower() if "i" in flags else rest[0]
+    pattern = rest[0].lower() if "i" in flags else rest[0]
     lines = _text(sh, rest[1:], stdin).splitlines(keepends=True)
-    hits = [x for x in lines if (wanted in (x.lower() if "i" in flags else x)) != ("v" in flags)]
+    hits = [x for x in lines if (pattern in (x.lower() if "i" in flags else x)) != ("v" in flags)]
     return (0 if hits else 1), "".join(hits)
 
 
@@ -214,35 +220,35 @@ def _sort(sh: ShellState, args: list[str], stdin: str) -> Result:
 
 @command("touch")
 def _touch(sh: ShellState, args: list[str], stdin: str) -> Result:
-    for given in args:
-        if not sh.files.exists(sh.path(given)):
-            sh.files.write(sh.path(given), "")
+    for arg in args:
+        if not sh.files.exists(sh.path(arg)):
+            sh.files.write(sh.path(arg), "")
     return 0, ""
 
 
 @command("mkdir")
 def _mkdir(sh: ShellState, args: list[str], stdin: str) -> Result:
-    for given in options(args)[1]:
-        sh.files.make(sh.path(given))
+    for arg in options(args)[1]:
+        sh.files.make(sh.path(arg))
     return 0, ""
 
 
 @command("rm")
 def _rm(sh: ShellState, args: list[str], stdin: str) -> Result:
     flags, paths = options(args)
-    for given in paths:
-        path = sh.path(given)
+    for arg in paths:
+        path = sh.path(arg)
         if not sh.files.exists(path) and "f" not in flags:
-            return 1, f"rm: can't remove '{given}': No such file or directory\n"
+            return 1, f"rm: can't remove '{arg}': No such file or directory\n"
         if sh.files.is_directory(path) and "r" not in flags:
-            return 1, f"rm: '{given}' is a directory\n"
+            return 1, f"rm: '{arg}' is a directory\n"
         sh.files.remove(path)
     return 0, ""
 
 
 @command("mv")
 def _mv(sh: ShellState, args: list[str], stdin: str) -> Result:
-    source, target = (sh.path(given) for given in options(args)[1][:2])
+    source, target = (sh.path(arg) for arg in options(args)[1][:2])
     if not sh.files.exists(source):
         return 1, f"mv: can't rename '{source}': No such file or directory\n"
     sh.files.move(source, target)
@@ -274,8 +280,8 @@ def _env(sh: ShellState, args: list[str], stdin: str) -> Result:
 
 @command("export")
 def _export(sh: ShellState, args: list[str], stdin: str) -> Result:
-    for given in args:
-        name, equals, value = given.partition("=")
+    for arg in args:
+        name, equals, value = arg.partition("=")
         if equals:
             sh.env[name] = value
     return 0, ""
@@ -308,24 +314,24 @@ def _ip(sh: ShellState, args: list[str], stdin: str) -> Result:
 @command("nslookup", "getent")
 def _nslookup(sh: ShellState, args: list[str], stdin: str) -> Result:
     name = args[-1] if args else ""
-    found = sh.resolve(name)
+    address = sh.resolve(name)
     if sh.running == "getent":
-        return (0, f"{found:15} {name}\n") if found else (2, "")
+        return (0, f"{address:15} {name}\n") if address else (2, "")
     head = "Server:\t\t127.0.0.11\nAddress:\t127.0.0.11:53\n\n"
-    if not found:
+    if not address:
         return 1, f"{head}** server can't find {name}: NXDOMAIN\n"
-    return 0, f"{head}Non-authoritative answer:\nName:\t{name}\nAddress: {found}\n"
+    return 0, f"{head}Non-authoritative answer:\nName:\t{name}\nAddress: {address}\n"
 
 
 @command("ping")
 def _ping(sh: ShellState, args: list[str], stdin: str) -> Result:
     name = options(args)[1][-1] if options(args)[1] else ""
-    found = sh.resolve(name)
-    if not found:
+    address = sh.resolve(name)
+    if not address:
         return 1, f"ping: bad address '{name}'\n"
-    lines = [f"PING {name} ({found}): 56 data bytes"]
-    count = 3 if sh.pings(found) else 0
-    lines += [f"64 bytes from {found}: seq={n} ttl=64 time=0.{80 + n} ms" for n in range(count)]
+    lines = [f"PING {name} ({address}): 56 data bytes"]
+    count = 3 if sh.pings(address) else 0
+    lines += [f"64 bytes from {address}: seq={n} ttl=64 time=0.{80 + n} ms" for n in range(count)]
     lost = f"3 packets transmitted, {count} packets received, {0 if count else 100}% packet loss"
     return int(not count), "\n".join([*lines, "", f"--- {name} ping statistics ---", lost]) + "\n"
 
@@ -341,11 +347,11 @@ def _stty(sh: ShellState, args: list[str], stdin: str) -> Result:
 @command("which", "type", "command")
 def _which(sh: ShellState, args: list[str], stdin: str) -> Result:
     names = [a for a in args if not a.startswith("-")]
-    found = [f"/bin/{n}" for n in names if n in COMMANDS or n in sh.profile.shells]
-    return (0 if found else 127), "".join(f"{p}\n" for p in found)
+    paths = [f"/bin/{n}" for n in names if n in COMMANDS or n in sh.profile.shells]
+    return (0 if paths else 127), "".join(f"{p}\n" for p in paths)
 
 
 @command("help")
 def _help(sh: ShellState, args: list[str], stdin: str) -> Result:
-    words = " ".join(sorted(COMMANDS))
-    return 0, f"This container is part of a simulated swarm. Its shell knows:\n{words} sleep exit\n"
+    names = " ".join(sorted(COMMANDS))
+    return 0, f"This container is part of a simulated swarm. Its shell knows:\n{names} sleep exit\n"

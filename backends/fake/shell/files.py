@@ -14,13 +14,13 @@ _DIRECTORIES = "bin dev etc home lib mnt opt proc root run sbin srv sys tmp usr 
 class Files:
     """Map of path to text; a directory has no text."""
 
-    def __init__(self, box: Obj, profile: Profile, hosts: Mapping[str, str]) -> None:
+    def __init__(self, container: Obj, profile: Profile, hosts: Mapping[str, str]) -> None:
         self._tree: dict[str, str | None] = {"/": None}
         self.changed: dict[str, float] = {}
         """Times of what was written from outside, in seconds since the epoch."""
         for name in _DIRECTORIES.split():
             self._tree[f"/{name}"] = None
-        short = box["Config"]["Hostname"]
+        short = container["Config"]["Hostname"]
         name = profile.os or "scratch"
         self.write("/etc/hostname", f"{short}\n")
         self.write("/etc/os-release", f'PRETTY_NAME="{name}"\nNAME="{name.split(" ")[0]}"\n')
@@ -33,7 +33,7 @@ class Files:
             self.write(f"/bin/{shell}", "\x7fELF")
         for path, text in profile.files.items():
             self.write(path, text)
-        for mount in box["Mounts"]:
+        for mount in container["Mounts"]:
             target = mount["Destination"]
             if target and "secrets" in mount["Source"]:
                 self.write(target, "simulated-secret\n")

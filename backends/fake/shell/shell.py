@@ -37,7 +37,7 @@ class LineReader:
         """Returns the next line without its end; ``None`` at the end of input."""
         self._out(prompt)
         text = bytearray()
-        place = len(self._history)
+        position = len(self._history)
         while True:
             if not self._pending:
                 self._pending = await self._terminal.read()
@@ -66,7 +66,7 @@ class LineReader:
             elif byte == b"\x0c":
                 self._out("\x1b[H\x1b[2J" + prompt + text.decode("utf-8", "replace"))
             elif byte == b"\x1b":
-                place = self._arrow(text, place)
+                position = self._arrow(text, position)
             elif byte == b"\t" or byte >= b" ":
                 text += byte
                 self._terminal.write(byte)
@@ -85,18 +85,18 @@ class LineReader:
             del text[len(text) - count :]
             self._out("\b \b" * len(removed))
 
-    def _arrow(self, text: bytearray, place: int) -> int:
+    def _arrow(self, text: bytearray, position: int) -> int:
         if self._pending[:2] not in (b"[A", b"[B"):
             if self._pending[:1] == b"[":
                 self._pending = self._pending[2:]
-            return place
+            return position
         step = -1 if self._pending[:2] == b"[A" else 1
         self._pending = self._pending[2:]
-        place = max(0, min(len(self._history), place + step))
+        position = max(0, min(len(self._history), position + step))
         self._erase(text, len(text))
-        text += (self._history[place] if place < len(self._history) else "").encode("utf-8", "surrogateescape")
+        text += (self._history[position] if position < len(self._history) else "").encode("utf-8", "surrogateescape")
         self._terminal.write(bytes(text))
-        return place
+        return position
 
 
 #: Placeholder of a dollar sign within single quotes, which is not expanded.
@@ -159,12 +159,12 @@ class Shell:
                 tokens = list(lexer)
             except ValueError as error:
                 self.code = 2
-                self.show(self.session.complain(f"syntax error: {error}"))
+                self.show(self.session.format_error(f"syntax error: {error}"))
                 continue
             await self._chain(tokens)
         return self.code
 
-    async def words(self, argv: list[str]) -> int:
+    async def run_argv(self, argv: list[str]) -> int:
         """Runs one command that is split into words already. Raises ``Exit``."""
         # no shell has read these words: a dollar sign in them is literal
         self.code, text = await self._command([word.replace("$", _LITERAL) for word in argv], "")
@@ -173,8 +173,8 @@ class Shell:
 
     def _expand(self, word: str) -> str:
         values = {**self.session.env, "?": str(self.code), "$": "112", "0": self.session.name}
-        found = re.sub(r"\$(?:\{(\w+)\}|(\w+)|([?$]))", lambda m: str(values.get(m[1] or m[2] or m[3], "")), word)
-        return found.replace(_LITERAL, "$")
+        expanded = re.sub(r"\$(?:\{(\w+)\}|(\w+)|([?$]))", lambda m: str(values.get(m[1] or m[2] or m[3], "")), word)
+        return expanded.replace(_LITERAL, "$")
 
     async def _chain(self, tokens: list[str]) -> None:
         part: list[str] = []
@@ -230,7 +230,7 @@ class Shell:
             return 0, ""
         if name in COMMANDS:
             return COMMANDS[name](self.session, args, stdin)
-        return 127, self.session.complain(
+        return 127, self.session.format_error(
             f"{words[0]}: command not found" if self.session.name == "bash" else f"{words[0]}: not found"
         )
 
@@ -259,20 +259,20 @@ def _protected(line: str) -> str:
 
 def _redirection(words: list[str]) -> tuple[list[str], str | None, bool]:
     """Splits off ``> FILE`` and ``2> FILE``; returns the words, the file for the output, and whether it is appended."""
-    kept: list[str] = []
+    remaining: list[str] = []
     target, append = None, False
     rest = iter(words)
     for word in rest:
         if word in (">", ">>"):
             name = next(rest, "/dev/null")
-            if kept and kept[-1] == "2":
-                kept.pop()
+            if remaining and remaining[-1] == "2":
+                remaining.pop()
             else:
                 target, append = name, word == ">>"
         elif word in (">&", "<"):
             next(rest, "")
-            if kept and kept[-1] == "2":
-                kept.pop()
+            if remaining and remaining[-1] == "2":
+                remaining.pop()
         else:
-            kept.append(word)
-    return kept, target, append
+            remaining.append(word)
+    return remaining, target, append

@@ -5,39 +5,39 @@ from __future__ import annotations
 from backends.fake.engine_json import Obj, swarm_id
 from backends.fake.http import HttpError
 from backends.fake.make.cluster import add_cluster, join_tokens
-from backends.fake.make.network import add_local_network, add_network, balance
+from backends.fake.make.network import add_local_network, add_network, allocate_balancer
 from backends.fake.make.node import add_node
 from backends.fake.swarm.orchestrator import Orchestrator
-from backends.fake.world import Host, World
+from backends.fake.world import FakeHost, World
 
 
-def check_version(thing: Obj, given: str) -> None:
+def check_version(obj: Obj, version: str) -> None:
     """Raises ``HttpError`` if ``thing`` was changed meanwhile: 500, there is no status of its own."""
-    if not given.isdigit():
-        raise HttpError(400, f"invalid version '{given}': strconv.ParseUint: parsing \"{given}\": invalid syntax")
-    if int(given) != thing["Version"]["Index"]:
+    if not version.isdigit():
+        raise HttpError(400, f"invalid version '{version}': strconv.ParseUint: parsing \"{version}\": invalid syntax")
+    if int(version) != obj["Version"]["Index"]:
         raise HttpError(500, "rpc error: code = Unknown desc = update out of sequence")
 
 
-def update_node(world: World, orchestrator: Orchestrator, node: Obj, given: Obj) -> None:
+def update_node(world: World, orchestrator: Orchestrator, node: Obj, spec: Obj) -> None:
     """Stores a node's spec: labels, role, availability. Raises ``HttpError``."""
     old = node["Spec"]
-    if old["Role"] == "manager" and given.get("Role") == "worker":
+    if old["Role"] == "manager" and spec.get("Role") == "worker":
         if sum(n["Spec"]["Role"] == "manager" for n in world.nodes.values()) == 1:
             raise HttpError(
                 400,
                 "rpc error: code = FailedPrecondition desc = attempting to demote the last manager of the swarm",
             )
         node.pop("ManagerStatus", None)
-    elif old["Role"] == "worker" and given.get("Role") == "manager":
+    elif old["Role"] == "worker" and spec.get("Role") == "manager":
         node["ManagerStatus"] = {"Reachability": "reachable", "Addr": f"{node['Status']['Addr']}:2377"}
-    node["Spec"] = {**old, **given}
-    told = {"name": node["Description"]["Hostname"]}
-    for key, word in (("Availability", "availability"), ("Role", "role")):
+    node["Spec"] = {**old, **spec}
+    attributes = {"name": node["Description"]["Hostname"]}
+    for key, attribute in (("Availability", "availability"), ("Role", "role")):
         if old[key] != node["Spec"][key]:
-            told |= {f"{word}.old": old[key], f"{word}.new": node["Spec"][key]}
+            attributes |= {f"{attribute}.old": old[key], f"{attribute}.new": node["Spec"][key]}
     world.changed("node", node)
-    world.tell_swarm("node", "update", node["ID"], told)
+    world.emit_swarm("node", "update", node["ID"], attributes)
     if node["Spec"]["Availability"] == "drain":
         evacuate(world, orchestrator, node)
     for service in list(world.services.values()):
@@ -68,31 +68,31 @@ def remove_node(world: World, node: Obj, *, force: bool) -> None:
         world.drop_task(task["ID"])
     del world.nodes[node["ID"]]
     world.touch("node", node["ID"])
-    world.tell_swarm("node", "remove", node["ID"], {"name": node["Description"]["Hostname"]})
+    world.emit_swarm("node", "remove", node["ID"], {"name": node["Description"]["Hostname"]})
 
 
-def init_swarm(world: World, host: Host, given: Obj) -> str:
+def init_swarm(world: World, host: FakeHost, body: Obj) -> str:
     """Makes a plain engine the manager of a new swarm; returns its node ID. Raises ``HttpError`` 503."""
     if host.node_id or world.cluster is not None:
         raise HttpError(
             503,
             'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
         )
-    made = add_cluster(world, host.name, age=0.0, autolock=bool(given.get("AutoLockManagers")))
-    spec = given.get("Spec") or {}
-    made["Spec"]["EncryptionConfig"] = {"AutoLockManagers": bool(given.get("AutoLockManagers"))}
+    swarm = add_cluster(world, host.name, age=0.0, autolock=bool(body.get("AutoLockManagers")))
+    spec = body.get("Spec") or {}
+    swarm["Spec"]["EncryptionConfig"] = {"AutoLockManagers": bool(body.get("AutoLockManagers"))}
     history = (spec.get("Orchestration") or {}).get("TaskHistoryRetentionLimit")
     if history is not None:
-        made["Spec"]["Orchestration"]["TaskHistoryRetentionLimit"] = history
-    made["DefaultAddrPool"] = given.get("DefaultAddrPool") or ["10.0.0.0/8"]
-    made["SubnetSize"] = given.get("SubnetSize") or 24
-    made["DataPathPort"] = given.get("DataPathPort") or 4789
-    node = make_node(world, host, "manager", str(given.get("Availability") or "active"))
+        swarm["Spec"]["Orchestration"]["TaskHistoryRetentionLimit"] = history
+    swarm["DefaultAddrPool"] = body.get("DefaultAddrPool") or ["10.0.0.0/8"]
+    swarm["SubnetSize"] = body.get("SubnetSize") or 24
+    swarm["DataPathPort"] = body.get("DataPathPort") or 4789
+    node = make_node(world, host, "manager", str(body.get("Availability") or "active"))
     add_network(world, "ingress", "10.0.0.0/24", ingress=True)
     return str(node["ID"])
 
 
-def leave_swarm(world: World, host: Host, *, force: bool) -> None:
+def leave_swarm(world: World, host: FakeHost, *, force: bool) -> None:
     """Makes a node leave. Raises ``HttpError`` 503 where there is no swarm, or for a manager without force."""
     if host.info.get("Swarm", {}).get("LocalNodeState") in ("pending", "error"):
         del host.info["Swarm"]
@@ -117,26 +117,26 @@ def leave_swarm(world: World, host: Host, *, force: bool) -> None:
         world.touch(kind, "")
 
 
-def join_swarm(world: World, orchestrator: Orchestrator, host: Host, given: Obj) -> None:
+def join_swarm(world: World, orchestrator: Orchestrator, host: FakeHost, body: Obj) -> None:
     """Makes a plain engine a node. Raises ``HttpError`` in the engine's words."""
     if host.node_id:
         raise HttpError(
             503,
             'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
         )
-    token = str(given.get("JoinToken", ""))
+    token = str(body.get("JoinToken", ""))
     if not token.startswith("SWMTKN-1-") or token.count("-") != 3:
         raise HttpError(400, "invalid join token")
     tokens = world.cluster["JoinTokens"] if world.cluster is not None else {}
-    remote = (given.get("RemoteAddrs") or [""])[0]
-    known = {m["ManagerStatus"]["Addr"] for m in world.nodes.values() if "ManagerStatus" in m}
-    if world.cluster is None or remote not in known:
+    remote = (body.get("RemoteAddrs") or [""])[0]
+    manager_addresses = {m["ManagerStatus"]["Addr"] for m in world.nodes.values() if "ManagerStatus" in m}
+    if world.cluster is None or remote not in manager_addresses:
         raise HttpError(
             503,
             'rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: dial tcp '
             f'{remote}: connect: connection refused"',
         )
-    role = next((role for role, known in tokens.items() if known == token), "")
+    role = next((role for role, role_token in tokens.items() if role_token == token), "")
     if not role:
         raise HttpError(
             503, "rpc error: code = InvalidArgument desc = A valid join token is necessary to join this cluster"
@@ -148,49 +148,49 @@ def join_swarm(world: World, orchestrator: Orchestrator, host: Host, given: Obj)
             "Timeout was reached before node joined. The attempt to join the swarm will continue in the background. "
             'Use the "docker info" command to see the current swarm status of your node.',
         )
-    make_node(world, host, role.lower(), str(given.get("Availability") or "active"))
+    make_node(world, host, role.lower(), str(body.get("Availability") or "active"))
     for service in list(world.services.values()):
         orchestrator.sync(service)
     orchestrator.reschedule()
 
 
-def make_node(world: World, host: Host, role: str, availability: str) -> Obj:
+def make_node(world: World, host: FakeHost, role: str, availability: str) -> Obj:
     """Adds an existing machine to the swarm's nodes; the first becomes the leader."""
     first = not world.nodes
-    made = add_node(
+    added = add_node(
         world, host.name, host.address, role=role, leader=first, availability=availability, engine=host.engine,
         api=host.api, age=0.0, cpus=host.info["NCPU"], memory=host.info["MemTotal"],
         key=swarm_id(f"node/{host.name}/{world.next_index()}"),
     )  # fmt: skip
     world.hosts[host.name] = host
-    host.node_id = made.node_id
+    host.node_id = added.node_id
     host.info.pop("Swarm", None)
     if not any(n["Name"] == "docker_gwbridge" for n in host.networks.values()):
         add_local_network(world, host, "docker_gwbridge", "172.18.0.0/16", age=0.0)
     for key in [key for key, one in world.networks.items() if one["Ingress"]]:
-        balance(world, key, host.name)
+        allocate_balancer(world, key, host.name)
     node = world.nodes[host.node_id]
     world.touch("node", host.node_id)
-    world.tell_swarm("node", "create", node["ID"], {"name": host.name})
+    world.emit_swarm("node", "create", node["ID"], {"name": host.name})
     return node
 
 
-def unlock_swarm(world: World, host: Host, given: Obj) -> None:
+def unlock_swarm(world: World, host: FakeHost, body: Obj) -> None:
     """Unlocks a manager. Raises ``HttpError`` in the engine's words (20.10 and 28.5)."""
     if host.info.get("Swarm", {}).get("LocalNodeState") != "locked":
         raise HttpError(409, "swarm is not locked")
-    if given.get("UnlockKey") != world.unlock_key:
+    if body.get("UnlockKey") != world.unlock_key:
         raise HttpError(400, "swarm could not be unlocked: invalid key provided")
     del host.info["Swarm"]
 
 
-def update_swarm(world: World, given: Obj, query: dict[str, str]) -> None:
+def update_swarm(world: World, spec: Obj, query: dict[str, str]) -> None:
     """Stores the swarm's spec; rotates join tokens where asked."""
     cluster = world.cluster
     if cluster is None:
         raise HttpError(503, "This node is not part of a swarm")
     check_version(cluster, query.get("version", ""))
-    cluster["Spec"] = given
+    cluster["Spec"] = spec
     for role in ("Worker", "Manager"):
         if query.get(f"rotate{role}Token", "") in ("1", "true"):
             cluster["JoinTokens"][role] = join_tokens(f"{cluster['ID']}/{world.index}")[role]

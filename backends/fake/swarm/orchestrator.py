@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 
-from backends.fake import boxes
+from backends.fake import container_ops
 from backends.fake.engine_json import Obj
 from backends.fake.http import HttpError
 from backends.fake.make.container import task_container
@@ -28,10 +28,10 @@ class Orchestrator:
 
     # -- services ------------------------------------------------------------------------------------------
 
-    def create(self, given: Obj) -> Obj:
+    def create(self, spec: Obj) -> Obj:
         """Creates a service. Raises ``HttpError`` in the engine's words."""
         world = self.world
-        name = given.get("Name", "")
+        name = spec.get("Name", "")
         for service in world.services.values():
             if service["Spec"]["Name"] == name:
                 raise HttpError(
@@ -39,54 +39,54 @@ class Orchestrator:
                     "rpc error: code = AlreadyExists desc = name conflicts with an existing object: "
                     f"service {name} already exists",
                 )
-        self._check_ports(given, "")
-        service = add_service(world, given, key=world.new_id(f"service/{name}"))
-        world.tell_swarm("service", "create", service["ID"], {"name": name})
+        self._check_ports(spec, "")
+        service = add_service(world, spec, key=world.new_id(f"service/{name}"))
+        world.emit_swarm("service", "create", service["ID"], {"name": name})
         self.sync(service)
         return service
 
-    def _check_ports(self, given: Obj, own: str) -> None:
-        for entry in (given.get("EndpointSpec") or {}).get("Ports") or ():
+    def _check_ports(self, spec: Obj, service_id: str) -> None:
+        for entry in (spec.get("EndpointSpec") or {}).get("Ports") or ():
             holder = published(self.world).get(entry.get("PublishedPort", 0))
-            if entry.get("PublishMode", "ingress") == "ingress" and holder and holder["ID"] != own:
+            if entry.get("PublishMode", "ingress") == "ingress" and holder and holder["ID"] != service_id:
                 raise HttpError(
                     400,
                     f"rpc error: code = InvalidArgument desc = port '{entry['PublishedPort']}' is already in use by "
                     f"service '{holder['Spec']['Name']}' ({holder['ID']}) as an ingress port",
                 )
 
-    def store_spec(self, service: Obj, given: Obj) -> dict[str, str]:
+    def store_spec(self, service: Obj, spec: Obj) -> dict[str, str]:
         """Replaces a service's spec; returns the attributes of its event. Raises ``HttpError``."""
-        self._check_ports(given, service["ID"])
+        self._check_ports(spec, service["ID"])
         old = service["Spec"]
         service["PreviousSpec"] = copy.deepcopy(old)
-        service["Spec"] = given
+        service["Spec"] = spec
         refresh_endpoint(self.world, service)
-        told = {"name": given["Name"]}
-        was, now = _replicas(old), _replicas(given)
+        attributes = {"name": spec["Name"]}
+        was, now = _replicas(old), _replicas(spec)
         if was != now:
-            told |= {"replicas.old": str(was), "replicas.new": str(now)}
-        images = [s["TaskTemplate"].get("ContainerSpec", {}).get("Image", "") for s in (old, given)]
+            attributes |= {"replicas.old": str(was), "replicas.new": str(now)}
+        images = [s["TaskTemplate"].get("ContainerSpec", {}).get("Image", "") for s in (old, spec)]
         if images[0] != images[1]:
-            told |= {"image.old": images[0], "image.new": images[1]}
-        return told
+            attributes |= {"image.old": images[0], "image.new": images[1]}
+        return attributes
 
     def remove(self, service: Obj) -> None:
         """Deletes a service and ends its tasks."""
         world = self.world
         del world.services[service["ID"]]
         world.touch("service", service["ID"])
-        world.tell_swarm("service", "remove", service["ID"], {"name": service["Spec"]["Name"]})
+        world.emit_swarm("service", "remove", service["ID"], {"name": service["Spec"]["Name"]})
         for task in world.tasks_of(service["ID"]):
             self.end(task, "remove")
 
     def scale(self, service: Obj, replicas: int) -> None:
         """Scales a replicated service."""
-        given = copy.deepcopy(service["Spec"])
-        given["Mode"]["Replicated"]["Replicas"] = replicas
-        told = self.store_spec(service, given)
+        spec = copy.deepcopy(service["Spec"])
+        spec["Mode"]["Replicated"]["Replicas"] = replicas
+        attributes = self.store_spec(service, spec)
         self.world.changed("service", service)
-        self.world.tell_swarm("service", "update", service["ID"], told)
+        self.world.emit_swarm("service", "update", service["ID"], attributes)
         self.sync(service)
 
     def sync(self, service: Obj) -> None:
@@ -95,20 +95,20 @@ class Orchestrator:
         live = [t for t in world.tasks_of(service["ID"]) if t["DesiredState"] in ("running", "ready")]
         mode = service["Spec"]["Mode"]
         if "Replicated" in mode:
-            wanted = mode["Replicated"].get("Replicas", 1)
+            replicas = mode["Replicated"].get("Replicas", 1)
             slots = {t["Slot"] for t in live}
             for task in live:
-                if task["Slot"] > wanted:
+                if task["Slot"] > replicas:
                     self.end(task, "remove")
-            for slot in range(1, wanted + 1):
+            for slot in range(1, replicas + 1):
                 if slot not in slots:
-                    self.begin(service, slot)
+                    self.create_task(service, slot)
         elif "Global" in mode:
-            here = {t.get("NodeID") for t in live}
+            occupied = {t.get("NodeID") for t in live}
             constraints = service["Spec"]["TaskTemplate"].get("Placement", {}).get("Constraints") or ()
             for node in world.nodes.values():
-                if node["ID"] not in here and available(node) and all(satisfies(node, c) for c in constraints):
-                    self.begin(service, 0, node["Description"]["Hostname"])
+                if node["ID"] not in occupied and available(node) and all(satisfies(node, c) for c in constraints):
+                    self.create_task(service, 0, node["Description"]["Hostname"])
         else:
             self._sync_job(service, live)
 
@@ -118,20 +118,20 @@ class Orchestrator:
             for t in self.world.tasks_of(service["ID"])
             if t["Status"]["State"] == "complete"
         }
-        going = {t.get("Slot", t.get("NodeID")) for t in live}
+        active = {t.get("Slot", t.get("NodeID")) for t in live}
         if "ReplicatedJob" in service["Spec"]["Mode"]:
             total = service["Spec"]["Mode"]["ReplicatedJob"].get("TotalCompletions", 1)
             for slot in range(1, total + 1):
-                if slot not in done | going:
-                    self.begin(service, slot)
+                if slot not in done | active:
+                    self.create_task(service, slot)
         else:
             for node in self.world.nodes.values():
-                if node["ID"] not in done | going and available(node):
-                    self.begin(service, 0, node["Description"]["Hostname"])
+                if node["ID"] not in done | active and available(node):
+                    self.create_task(service, 0, node["Description"]["Hostname"])
 
     # -- tasks ---------------------------------------------------------------------------------------------
 
-    def begin(
+    def create_task(
         self,
         service: Obj,
         slot: int,
@@ -192,7 +192,7 @@ class Orchestrator:
         image = task["Spec"]["ContainerSpec"]["Image"]
         bare = image.partition("@")[0]
         if "nosuch" in bare:
-            self._end_badly(task, "rejected", f"No such image: {image}")
+            self._fail(task, "rejected", f"No such image: {image}")
         elif delay:
             set_state(self.world, task, "ready")
             self._after(delay, task, lambda: self._wake(task))
@@ -218,49 +218,49 @@ class Orchestrator:
         if host is None:
             return
         set_state(world, task, "starting")
-        box = task_container(world, task, state="created")
-        world.tell_container(host, box, "create")
+        container = task_container(world, task, state="created")
+        world.emit_container(host, container, "create")
         image = task["Spec"]["ContainerSpec"]["Image"]
         failure = next(((code, error) for prefix, code, error in world.failing if image.startswith(prefix)), None)
         if failure is None:
-            self._after(0.3, task, lambda: self._run(task, box))
+            self._after(0.3, task, lambda: self._run(task, container))
         else:
-            self._after(0.3, task, lambda: self._fail_at_start(task, box, *failure))
+            self._after(0.3, task, lambda: self._fail_at_start(task, container, *failure))
 
-    def _fail_at_start(self, task: Obj, box: Obj, code: int, error: str) -> None:
+    def _fail_at_start(self, task: Obj, container: Obj, code: int, error: str) -> None:
         host = self.world.host_of(task["NodeID"])
         if host is not None:
-            boxes.die(self.world, host, box, code, error)
-        self._end_badly(task, "failed", error, code)
+            container_ops.die(self.world, host, container, code, error)
+        self._fail(task, "failed", error, code)
 
-    def _run(self, task: Obj, box: Obj) -> None:
+    def _run(self, task: Obj, container: Obj) -> None:
         world = self.world
         host = world.host_of(task["NodeID"])
         if host is None:
             return
-        boxes.start(world, host, box)
-        task["Status"]["ContainerStatus"]["PID"] = box["State"]["Pid"]
-        if "Health" in box["State"]:
-            self._after(2.0, task, lambda: self._healthy(task, box))
+        container_ops.start(world, host, container)
+        task["Status"]["ContainerStatus"]["PID"] = container["State"]["Pid"]
+        if "Health" in container["State"]:
+            self._after(2.0, task, lambda: self._healthy(task, container))
         else:
-            self._running(task, box)
+            self._running(task, container)
 
-    def _healthy(self, task: Obj, box: Obj) -> None:
+    def _healthy(self, task: Obj, container: Obj) -> None:
         host = self.world.host_of(task["NodeID"])
-        if host is not None and box["State"]["Running"]:
-            boxes.set_health(self.world, host, box, "healthy", "ok")
-            self._running(task, box)
+        if host is not None and container["State"]["Running"]:
+            container_ops.set_health(self.world, host, container, "healthy", "ok")
+            self._running(task, container)
 
-    def _running(self, task: Obj, box: Obj) -> None:
+    def _running(self, task: Obj, container: Obj) -> None:
         set_state(self.world, task, "running")
         self._report(task)
         if "Job" in next(iter(self._service(task)["Spec"]["Mode"])):
-            self._after(4.0, task, lambda: self._complete(task, box))
+            self._after(4.0, task, lambda: self._complete(task, container))
 
-    def _complete(self, task: Obj, box: Obj) -> None:
+    def _complete(self, task: Obj, container: Obj) -> None:
         host = self.world.host_of(task["NodeID"])
-        if host is not None and box["State"]["Running"]:
-            boxes.die(self.world, host, box, 0)
+        if host is not None and container["State"]["Running"]:
+            container_ops.die(self.world, host, container, 0)
         set_state(self.world, task, "complete", exit_code=0)
 
     def _report(self, task: Obj) -> None:
@@ -268,19 +268,19 @@ class Orchestrator:
         if watcher is not None:
             watcher(task)
 
-    def box_died(self, box: Obj) -> None:
+    def on_container_exit(self, container: Obj) -> None:
         """Ends the task of a container that ended by itself or by a user's command."""
-        task = self.world.tasks.get(box["Config"]["Labels"].get("com.docker.swarm.task.id", ""))
+        task = self.world.tasks.get(container["Config"]["Labels"].get("com.docker.swarm.task.id", ""))
         if task is None or task["DesiredState"] != "running" or task["Status"]["State"] in ENDED:
             return
-        code = box["State"]["ExitCode"]
+        code = container["State"]["ExitCode"]
         if code:
-            self._end_badly(task, "failed", f"task: non-zero exit ({code})", code)
+            self._fail(task, "failed", f"task: non-zero exit ({code})", code)
         else:
             set_state(self.world, task, "complete", exit_code=0)
             self._replace(task)
 
-    def _end_badly(self, task: Obj, state: str, error: str, code: int | None = None) -> None:
+    def _fail(self, task: Obj, state: str, error: str, code: int | None = None) -> None:
         set_state(self.world, task, state, error=error, exit_code=code)
         watched = task["ID"] in self.watchers
         self._report(task)
@@ -295,13 +295,13 @@ class Orchestrator:
         task["DesiredState"] = "shutdown"
         self.world.changed("task", task)
         policy = task["Spec"].get("RestartPolicy") or {}
-        ended_well = task["Status"]["State"] == "complete"
+        succeeded = task["Status"]["State"] == "complete"
         condition = policy.get("Condition", "any")
-        if condition == "none" or (condition == "on-failure" and ended_well):
+        if condition == "none" or (condition == "on-failure" and succeeded):
             return
         delay = policy.get("Delay", 5_000_000_000) / 1e9
-        self.begin(service, task.get("Slot", 0), self.node_of_global(task), spec=task["Spec"], delay=delay)
-        self.forget_old(service, task.get("Slot", 0))
+        self.create_task(service, task.get("Slot", 0), self.node_of_global(task), spec=task["Spec"], delay=delay)
+        self.prune_history(service, task.get("Slot", 0))
 
     def node_of_global(self, task: Obj) -> str:
         """Returns the host name of a global service's task; empty for tasks that have a slot."""
@@ -319,7 +319,7 @@ class Orchestrator:
             return
 
         def stopped() -> None:
-            self._stop_box(task)
+            self._stop_container(task)
             if task["Status"]["State"] not in ENDED:
                 set_state(world, task, "shutdown", exit_code=0 if "ContainerStatus" in task["Status"] else None)
             if desired == "remove":
@@ -329,15 +329,15 @@ class Orchestrator:
 
         world.schedule.after(0.4, stopped)
 
-    def _stop_box(self, task: Obj) -> None:
+    def _stop_container(self, task: Obj) -> None:
         host = self.world.host_of(task.get("NodeID", ""))
         key = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
         if host is not None and key in host.containers:
-            boxes.stop(self.world, host, host.containers[key])
+            container_ops.stop(self.world, host, host.containers[key])
             if task["DesiredState"] == "remove":
-                boxes.remove(self.world, host, host.containers[key])
+                container_ops.remove(self.world, host, host.containers[key])
 
-    def forget_old(self, service: Obj, slot: int) -> None:
+    def prune_history(self, service: Obj, slot: int) -> None:
         """Keeps five past tasks a slot, and their containers, as the default history limit does."""
         world = self.world
         limit = (world.cluster or {}).get("Spec", {}).get("Orchestration", {}).get("TaskHistoryRetentionLimit", 5)
@@ -349,12 +349,12 @@ class Orchestrator:
         past.sort(key=lambda t: t["Status"]["Timestamp"])
         for task in past[: max(0, len(past) - limit)]:
             host = world.host_of(task.get("NodeID", ""))
-            box = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
-            if host is not None and box in host.containers:
-                boxes.remove(world, host, host.containers[box])
+            container_id = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
+            if host is not None and container_id in host.containers:
+                container_ops.remove(world, host, host.containers[container_id])
             world.drop_task(task["ID"])
 
 
-def _replicas(given: Obj) -> int:
-    mode = given["Mode"]
+def _replicas(spec: Obj) -> int:
+    mode = spec["Mode"]
     return int(mode["Replicated"].get("Replicas", 1)) if "Replicated" in mode else 0

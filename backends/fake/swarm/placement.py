@@ -12,26 +12,26 @@ _CONSTRAINT = re.compile(r"^\s*([\w.\-]+)\s*(==|!=)\s*(.+?)\s*$")
 
 def satisfies(node: Obj, constraint: str) -> bool:
     """Tells whether a node meets one constraint; none meets an unknown key, as in swarmkit."""
-    found = _CONSTRAINT.match(constraint)
-    if not found:
+    match = _CONSTRAINT.match(constraint)
+    if not match:
         return False
-    key, operator, wanted = found.groups()
+    key, operator, expected = match.groups()
     if key.startswith("node.labels."):
         actual: str = node["Spec"]["Labels"].get(key.removeprefix("node.labels."), "")
     elif key.startswith("engine.labels."):
         actual = (node["Description"]["Engine"].get("Labels") or {}).get(key.removeprefix("engine.labels."), "")
     else:
-        known = {
+        attributes = {
             "node.id": node["ID"],
             "node.hostname": node["Description"]["Hostname"],
             "node.role": node["Spec"]["Role"],
             "node.platform.os": node["Description"]["Platform"]["OS"],
             "node.platform.arch": node["Description"]["Platform"]["Architecture"],
         }
-        if key not in known:
+        if key not in attributes:
             return False
-        actual = known[key]
-    return (actual.lower() == wanted.lower()) == (operator == "==")
+        actual = attributes[key]
+    return (actual.lower() == expected.lower()) == (operator == "==")
 
 
 def available(node: Obj) -> bool:
@@ -46,8 +46,8 @@ def candidates(world: World, task: Obj) -> list[Obj]:
     active = [t for t in world.tasks.values() if t["DesiredState"] in ("running", "ready") and t is not task]
 
     def load(node: Obj) -> tuple[int, int]:
-        here = [t for t in active if t.get("NodeID") == node["ID"]]
-        return sum(t.get("ServiceID") == task["ServiceID"] for t in here), len(here)
+        on_node = [t for t in active if t.get("NodeID") == node["ID"]]
+        return sum(t.get("ServiceID") == task["ServiceID"] for t in on_node), len(on_node)
 
     limit = task["Spec"].get("Placement", {}).get("MaxReplicas") or 0
     return sorted((n for n in fit if not limit or load(n)[0] < limit), key=load)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 
-from backends.fake.engine_json import Obj, same
+from backends.fake.engine_json import Obj, equivalent
 from backends.fake.http import HttpError
 from backends.fake.swarm.orchestrator import Orchestrator
 
@@ -18,28 +18,28 @@ class Rollouts:
         self._current: dict[str, int] = {}
         self._failures: dict[str, int] = {}
 
-    def update(self, service: Obj, given: Obj, *, rollback: bool = False) -> None:
+    def update(self, service: Obj, spec: Obj, *, rollback: bool = False) -> None:
         """Stores ``given`` and replaces the tasks that differ from it. Raises ``HttpError``."""
-        if next(iter(given["Mode"])) != next(iter(service["Spec"]["Mode"])):
+        if next(iter(spec["Mode"])) != next(iter(service["Spec"]["Mode"])):
             raise HttpError(501, "rpc error: code = Unimplemented desc = service mode change is not allowed")
-        if given["Name"] != service["Spec"]["Name"]:
+        if spec["Name"] != service["Spec"]["Name"]:
             raise HttpError(501, "rpc error: code = Unimplemented desc = renaming services is not supported")
-        differs = not same(given["TaskTemplate"], service["Spec"]["TaskTemplate"])
-        told = self.orchestrator.store_spec(service, given)
+        differs = not equivalent(spec["TaskTemplate"], service["Spec"]["TaskTemplate"])
+        attributes = self.orchestrator.store_spec(service, spec)
         self.world.changed("service", service)
-        self.world.tell_swarm("service", "update", service["ID"], told)
+        self.world.emit_swarm("service", "update", service["ID"], attributes)
         self.orchestrator.sync(service)
         if differs:
-            self.begin(service, rollback=rollback)
+            self.start(service, rollback=rollback)
 
-    def begin(self, service: Obj, *, rollback: bool = False, pending: list[Obj] | None = None) -> None:
+    def start(self, service: Obj, *, rollback: bool = False, pending: list[Obj] | None = None) -> None:
         """Replaces tasks; ``pending`` are those still to be replaced, by default all that differ."""
         run = self._current[service["ID"]] = self._current.get(service["ID"], 0) + 1
         self._failures[service["ID"]] = 0
         template = service["Spec"]["TaskTemplate"]
         if pending is None:
             live = (t for t in self.world.tasks_of(service["ID"]) if t["DesiredState"] in ("running", "ready"))
-            pending = sorted((t for t in live if not same(t["Spec"], template)), key=lambda t: t.get("Slot", 0))
+            pending = sorted((t for t in live if not equivalent(t["Spec"], template)), key=lambda t: t.get("Slot", 0))
         status = service.get("UpdateStatus") or {}
         if not status or status.get("State") not in ("updating", "rollback_started"):
             status = {"StartedAt": self.world.stamp()}
@@ -66,9 +66,9 @@ class Rollouts:
         )
         self.world.changed("service", service)
         if before != state:
-            told = {"name": service["Spec"]["Name"], "updatestate.new": state}
-            self.world.tell_swarm(
-                "service", "update", service["ID"], told | ({"updatestate.old": before} if before else {})
+            attributes = {"name": service["Spec"]["Name"], "updatestate.new": state}
+            self.world.emit_swarm(
+                "service", "update", service["ID"], attributes | ({"updatestate.old": before} if before else {})
             )
 
     def _next(self, service: Obj, queue: list[Obj], config: Obj, run: int, rollback: bool) -> None:
@@ -87,13 +87,13 @@ class Rollouts:
                 return
             if first:
                 self.orchestrator.end(old)
-            self.orchestrator.forget_old(service, old.get("Slot", 0))
+            self.orchestrator.prune_history(service, old.get("Slot", 0))
             wait = config.get("Delay", 0) / 1e9
             self.world.schedule.after(wait, lambda: self._next(service, queue, config, run, rollback))
 
         def replace() -> None:
             if self._alive(service, run):
-                self.orchestrator.begin(service, old.get("Slot", 0), node, then=settled)
+                self.orchestrator.create_task(service, old.get("Slot", 0), node, then=settled)
 
         if first:
             replace()
@@ -137,5 +137,5 @@ class Rollouts:
             return
         status = service.get("UpdateStatus") or {}
         if status.get("State") in ("updating", "rollback_started"):
-            word = "rollback" if rollback else "update"
-            self._status(service, status, "rollback_completed" if rollback else "completed", f"{word} completed")
+            operation = "rollback" if rollback else "update"
+            self._status(service, status, "rollback_completed" if rollback else "completed", f"{operation} completed")

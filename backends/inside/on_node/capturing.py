@@ -13,17 +13,17 @@ from backends.inside.on_node.hearing import attach
 from backends.inside.on_node.places import enter
 
 #: Of linux/if_ether.h (only this protocol shows packets that leave, too), asm/socket.h and linux/if_packet.h.
-_EVERYTHING, _TIMES, _ROOM, _PACKET, _COUNTS = 3, 35, 33, 263, 6
+_ETH_P_ALL, _SO_TIMESTAMPNS, _SO_RCVBUFFORCE, _SOL_PACKET, _PACKET_STATISTICS = 3, 35, 33, 263, 6
 #: Bytes that wait in the kernel for each container while nobody reads.
-_WAITING = 4 << 20
+_BUFFER_SIZE = 4 << 20
 #: Seconds between two parts where there are packets, and where there are none.
-_PACE, _SILENT = 0.1, 0.25
+_BUSY_INTERVAL, _IDLE_INTERVAL = 0.1, 0.25
 #: Seconds between two looks while packets come, and packets that are read of one container then: more are missed, so
 #: that a flood takes a part of one core at most.
-_REST, _TURN = 0.02, 500
+_POLL_INTERVAL, _BATCH_SIZE = 0.02, 500
 #: Number of the container, way, nanoseconds since the epoch, length of the bytes that follow.
 RECORD = struct.Struct("<HBQH")
-_LEFT, _ARRIVED, _WITHIN = 0, 1, 2
+_OUTGOING, _INCOMING, _LOCAL = 0, 1, 2
 
 #: Instructions of the kernel's packet filter (linux/filter.h).
 _CODES = {
@@ -77,35 +77,35 @@ _ANY = (
     ("all", "keep", "most", "", ""),
 )  # type: tuple[tuple[str, str, Any, str, str], ...]
 
-_until = {}  # type: dict[str, float]
+_leases = {}  # type: dict[str, float]
 
 
 def hold(name: str, seconds: float) -> "dict[str, Any]":
     """Lets a capture go on for so many seconds; 0 ends it."""
-    _until[name] = time.monotonic() + seconds
+    _leases[name] = time.monotonic() + seconds
     return {}
 
 
-def wanted(port: int, protocol: str, most: int) -> "list[tuple[int, int, int, int]]":
+def build_filter(port: int, protocol: str, snaplen: int) -> "list[tuple[int, int, int, int]]":
     """Returns the kernel's filter for the IP packets of a port, 0 for all, that keeps ``most`` bytes of each. What ICMP
     tells of such packets is among them."""
     lines = _WITH_PORT if port else _ANY
-    marks = {line[0]: at for at, line in enumerate(lines)}
+    labels = {line[0]: at for at, line in enumerate(lines)}
     first, second = {"tcp": (6, 6), "udp": (17, 17)}.get(protocol, (6, 17))
-    values = {"port": port, "most": most, "first": first, "second": second}
+    values = {"port": port, "most": snaplen, "first": first, "second": second}
     return [
-        (_CODES[code], *(marks[mark] - at - 1 if mark else 0 for mark in goes), values.get(value, value))
+        (_CODES[code], *(labels[mark] - at - 1 if mark else 0 for mark in goes), values.get(value, value))
         for at, (_, code, value, *goes) in enumerate(lines)
     ]
 
 
-def _listen(place: str, program: "list[tuple[int, int, int, int]]") -> socket.socket:
-    enter(place)
-    sock = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_EVERYTHING))
+def _listen(namespace: str, program: "list[tuple[int, int, int, int]]") -> socket.socket:
+    enter(namespace)
+    sock = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ETH_P_ALL))
     sock.setblocking(False)
     attach(sock, program)
-    sock.setsockopt(socket.SOL_SOCKET, _ROOM, _WAITING)
-    sock.setsockopt(socket.SOL_SOCKET, _TIMES, 1)
+    sock.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_SIZE)
+    sock.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)
     try:
         while True:  # what came before the filter
             sock.recv(1)
@@ -113,64 +113,64 @@ def _listen(place: str, program: "list[tuple[int, int, int, int]]") -> socket.so
         return sock
 
 
-def capture(asked: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]") -> "dict[str, Any]":
+def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]") -> "dict[str, Any]":
     """Writes parts as ``answers.Caught`` until ``hold`` was not called for too long."""
-    name, program = asked["name"], wanted(asked["port"], asked["protocol"], asked["most"])
-    places, problems = {}, {}  # type: dict[socket.socket, int], dict[str, str]
-    for number, place in enumerate(asked["places"]):
+    name, program = request["name"], build_filter(request["port"], request["protocol"], request["most"])
+    sockets, problems = {}, {}  # type: dict[socket.socket, int], dict[str, str]
+    for number, namespace in enumerate(request["places"]):
         try:
-            places[_listen(place, program)] = number
+            sockets[_listen(namespace, program)] = number
         except OSError as error:
-            problems[place] = error.strerror or str(error)
+            problems[namespace] = error.strerror or str(error)
     write({"problems": problems, "now": time.time()})
     try:
         last = time.monotonic()
-        while places and time.monotonic() < _until.get(name, 0.0):
-            found = []  # type: list[bytes]
-            select.select(list(places), [], [], _SILENT)
+        while sockets and time.monotonic() < _leases.get(name, 0.0):
+            records = []  # type: list[bytes]
+            select.select(list(sockets), [], [], _IDLE_INTERVAL)
             while True:
                 now = time.time()  # whatever came before is in this part
-                for sock, number in places.items():
-                    _read(sock, number, asked["most"], found)
-                left = last + _PACE - time.monotonic()
+                for sock, number in sockets.items():
+                    _read(sock, number, request["most"], records)
+                left = last + _BUSY_INTERVAL - time.monotonic()
                 if left <= 0:
                     break
-                time.sleep(min(left, _REST))
+                time.sleep(min(left, _POLL_INTERVAL))
             last = time.monotonic()
-            part = {"now": now, "missed": _missed(places)}  # type: dict[str, Any]
-            if found:
-                part["packets"] = binascii.b2a_base64(zlib.compress(b"".join(found), 1)).decode().strip()
+            part = {"now": now, "missed": _missed(sockets)}  # type: dict[str, Any]
+            if records:
+                part["packets"] = binascii.b2a_base64(zlib.compress(b"".join(records), 1)).decode().strip()
             write(part)
     finally:
-        _until.pop(name, None)
-        for sock in places:
+        _leases.pop(name, None)
+        for sock in sockets:
             sock.close()
     return {}
 
 
-def _read(sock: socket.socket, number: int, most: int, found: "list[bytes]") -> None:
+def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]") -> None:
     """Takes what waits, with the kernel's own times."""
-    for _ in range(_TURN):
+    for _ in range(_BATCH_SIZE):
         try:
-            data, extra, _flags, sender = sock.recvmsg(most, 64)
+            data, extra, _flags, sender = sock.recvmsg(snaplen, 64)
         except BlockingIOError:
             return
         except OSError:
             continue  # an interface went down
-        way = _LEFT if sender[2] == socket.PACKET_OUTGOING else _ARRIVED
+        direction = _OUTGOING if sender[2] == socket.PACKET_OUTGOING else _INCOMING
         if sender[0] == "lo":
-            if way == _LEFT:
+            if direction == _OUTGOING:
                 continue  # it shows each packet twice
-            way = _WITHIN
+            direction = _LOCAL
         seconds, rest = struct.unpack_from("@ll", extra[0][2]) if extra else (int(time.time()), 0)
-        found.append(RECORD.pack(number, way, seconds * 1000000000 + rest, len(data)) + data)
+        records.append(RECORD.pack(number, direction, seconds * 1000000000 + rest, len(data)) + data)
 
 
-def _missed(places: "dict[socket.socket, int]") -> "dict[int, int]":
+def _missed(sockets: "dict[socket.socket, int]") -> "dict[int, int]":
     """Packets that the kernel dropped since the last look, by the number of the container."""
-    found = {}
-    for sock, number in places.items():
-        _all, dropped = struct.unpack("II", sock.getsockopt(_PACKET, _COUNTS, 8))
+    counts = {}
+    for sock, number in sockets.items():
+        _all, dropped = struct.unpack("II", sock.getsockopt(_SOL_PACKET, _PACKET_STATISTICS, 8))
         if dropped:
-            found[number] = dropped
-    return found
+            counts[number] = dropped
+    return counts

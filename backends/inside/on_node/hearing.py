@@ -20,11 +20,11 @@ _ESP, _UDP, _TCP = 50, 17, 6
 
 def attach(sock: socket.socket, program: "list[tuple[int, int, int, int]]") -> None:
     """Lets the kernel drop what a filter does not want."""
-    held = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in program))
-    sock.setsockopt(socket.SOL_SOCKET, _ATTACH_FILTER, struct.pack("@HP", len(program), ctypes.addressof(held)))
+    buffer = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in program))
+    sock.setsockopt(socket.SOL_SOCKET, _ATTACH_FILTER, struct.pack("@HP", len(program), ctypes.addressof(buffer)))
 
 
-def between_nodes(port: int) -> "list[tuple[int, int, int, int]]":
+def overlay_filter(port: int) -> "list[tuple[int, int, int, int]]":
     """Returns the filter for packets of overlays: VXLAN on that port, and encrypted ones."""
     return [
         (_HALF, 0, 0, _KIND),
@@ -43,7 +43,7 @@ def between_nodes(port: int) -> "list[tuple[int, int, int, int]]":
 
 
 #: Filter for the first packets of TCP connections, and for refusals.
-_DIALS = [
+_SYN_OR_RST = [
     (_HALF, 0, 0, _KIND),
     (_EQUAL, 0, 5, _IP),
     (_BYTE, 0, 0, 9),
@@ -78,12 +78,12 @@ _MARKED = [
 ]
 
 
-def dials(seconds: float) -> "dict[str, Any]":
+def connect_attempts(seconds: float) -> "dict[str, Any]":
     """Notes whom the programs of this network call by TCP, for so many seconds. Returns what ``answers.Dialled``
     holds."""
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
-    attach(sock, _DIALS)
-    found, end = {}, time.monotonic() + seconds  # type: dict[tuple[str, int], list[int]], float
+    attach(sock, _SYN_OR_RST)
+    attempts, end = {}, time.monotonic() + seconds  # type: dict[tuple[str, int], list[int]], float
     try:
         while select.select([sock], [], [], max(0.0, end - time.monotonic()))[0]:
             data, sender = sock.recvfrom(128)
@@ -92,52 +92,52 @@ def dials(seconds: float) -> "dict[str, Any]":
             ends = [socket.inet_ntop(family, data[at + n * size : at + (n + 1) * size]) for n in (0, 1)]
             ports, flags = struct.unpack_from("!HH", tcp), tcp[13]
             if sender[2] == socket.PACKET_OUTGOING and flags & 0x16 == 2:
-                found.setdefault((ends[1], ports[1]), [0, 0, 0])[0] += 1
-            elif sender[2] != socket.PACKET_OUTGOING and (ends[0], ports[0]) in found:
-                found[ends[0], ports[0]][1 if flags & 2 else 2] += 1
+                attempts.setdefault((ends[1], ports[1]), [0, 0, 0])[0] += 1
+            elif sender[2] != socket.PACKET_OUTGOING and (ends[0], ports[0]) in attempts:
+                attempts[ends[0], ports[0]][1 if flags & 2 else 2] += 1
     finally:
         sock.close()
-    return {"dialled": [list(key) + counts for key, counts in found.items()]}
+    return {"dialled": [list(key) + counts for key, counts in attempts.items()]}
 
 
-def hear(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
+def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
     """Counts packets of overlays for so many seconds; ``ready`` is called when it listens. Returns what
     ``answers.Heard`` holds: for each sender and way, those at the interface and those behind the filter. With ``marks``
     it hears marked packets instead, until so many different ones have passed."""
-    card = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
-    attach(card, _MARKED if marks else between_nodes(port))
-    behind = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (socket.IPPROTO_UDP, _ESP)]
-    for sock in behind if marks else ():
+    packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
+    attach(packet_socket, _MARKED if marks else overlay_filter(port))
+    raw_sockets = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (socket.IPPROTO_UDP, _ESP)]
+    for sock in raw_sockets if marks else ():
         attach(sock, _MARKED)
     end = time.monotonic() + seconds
-    found = {}  # type: dict[tuple[str, ...], int]
+    counts = {}  # type: dict[tuple[str, ...], int]
     ready()
     try:
-        while time.monotonic() < end and not (marks and sum(key[0] == "passed" for key in found) >= marks):
-            for sock in select.select([card] + behind, [], [], max(0.0, end - time.monotonic()))[0]:
+        while time.monotonic() < end and not (marks and sum(key[0] == "passed" for key in counts) >= marks):
+            for sock in select.select([packet_socket] + raw_sockets, [], [], max(0.0, end - time.monotonic()))[0]:
                 data, sender = sock.recvfrom(256)
-                way = "passed"
-                if sock is card:
-                    way = "sent" if sender[2] == socket.PACKET_OUTGOING else "arrived"
-                key = _mark(data, way) if marks else _key(data, port, way)
+                stage = "passed"
+                if sock is packet_socket:
+                    stage = "sent" if sender[2] == socket.PACKET_OUTGOING else "arrived"
+                key = _mark(data, stage) if marks else _key(data, port, stage)
                 if key:
-                    found[key] = found.get(key, 0) + 1
+                    counts[key] = counts.get(key, 0) + 1
     finally:
-        for sock in [card] + behind:
+        for sock in [packet_socket] + raw_sockets:
             sock.close()
-    return {"heard": [list(key) + [count] for key, count in found.items()]}
+    return {"heard": [list(key) + [count] for key, count in counts.items()]}
 
 
-def _mark(data: bytes, way: str) -> "tuple[str, ...]":
+def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
     """Returns the way, the nodes and the text of a marked packet."""
     text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
-    return (way, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
+    return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
 
 
-def _key(data: bytes, port: int, way: str) -> "tuple[str, ...]":
+def _key(data: bytes, port: int, stage: str) -> "tuple[str, ...]":
     """Returns the way, the nodes, and what is inside."""
     outer = data[(data[0] & 15) * 4 :]
-    ends = (way, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))
+    ends = (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))
     if data[9] == _ESP:
         return ends + ("encrypted",)
     if len(outer) < 50 or struct.unpack_from("!H", outer, 2)[0] != port:

@@ -17,58 +17,62 @@ from backends.inside.on_node.places import PROCESSES, enter
 #: Seconds without a question after which it ends: its reader may have vanished without a word.
 IDLE = 90
 #: Questions that are worked on at the same time.
-AT_ONCE = 64
+MAX_CONCURRENT = 64
 
 _writing = threading.Lock()
-_room = threading.Semaphore(AT_ONCE)
+_slots = threading.Semaphore(MAX_CONCURRENT)
 
 
-def write(answer: "dict[str, Any]") -> None:
+def write(response: "dict[str, Any]") -> None:
     """Writes one answer, or a part of one."""
-    data = (json.dumps(answer, separators=(",", ":")) + "\n").encode()
+    data = (json.dumps(response, separators=(",", ":")) + "\n").encode()
     with _writing:
         while data:
             data = data[os.write(1, data) :]
 
 
-def _connect(asked: "dict[str, Any]") -> "dict[str, Any]":
-    found = []  # type: list[dict[str, Any]]
-    test = sending.send if asked.get("protocol") == "udp" else sending.connect
-    _together(lambda host, port: found.append(test(host, port, asked["limit"])), asked["to"], asked["at"])
-    return {"connected": found}
+def _connect(request: "dict[str, Any]") -> "dict[str, Any]":
+    results = []  # type: list[dict[str, Any]]
+    test = sending.send if request.get("protocol") == "udp" else sending.connect
+    _run_parallel(lambda host, port: results.append(test(host, port, request["limit"])), request["to"], request["at"])
+    return {"connected": results}
 
 
-def _resolve(asked: "dict[str, Any]") -> "dict[str, Any]":
-    found = []  # type: list[dict[str, Any]]
-    pids = PROCESSES.of(asked["at"]) if asked["at"] else [1]
-    resolver = sending.Resolver("/proc/%d/root" % pids[0], asked["names"]) if pids and not asked.get("server") else None
-
-    def one(name: str) -> None:
-        if asked.get("server"):
-            found.append(sending.answer_of(asked["server"], name, asked["limit"]))
-        elif resolver:
-            found.append(sending.resolve(name, resolver, asked["limit"]))
-
-    _together(one, [(name,) for name in asked["names"]], asked["at"])
-    return {"named": found}
-
-
-def _ping(asked: "dict[str, Any]") -> "dict[str, Any]":
-    found = []  # type: list[dict[str, Any]]
-    sizes = [(size,) for size in asked["sizes"]]
-    _together(
-        lambda size: found.extend(sending.ping(asked["to"], size, asked["limit"], asked.get("count", 0))),
-        sizes,
-        asked["at"],
+def _resolve(request: "dict[str, Any]") -> "dict[str, Any]":
+    results = []  # type: list[dict[str, Any]]
+    pids = PROCESSES.of(request["at"]) if request["at"] else [1]
+    resolver = (
+        sending.ResolverConfig("/proc/%d/root" % pids[0], request["names"])
+        if pids and not request.get("server")
+        else None
     )
-    return {"pinged": found}
+
+    def lookup(name: str) -> None:
+        if request.get("server"):
+            results.append(sending.resolve_at(request["server"], name, request["limit"]))
+        elif resolver:
+            results.append(sending.resolve(name, resolver, request["limit"]))
+
+    _run_parallel(lookup, [(name,) for name in request["names"]], request["at"])
+    return {"named": results}
 
 
-def _together(function: "Callable[..., None]", calls: "list[Any]", place: str) -> None:
+def _ping(request: "dict[str, Any]") -> "dict[str, Any]":
+    results = []  # type: list[dict[str, Any]]
+    sizes = [(size,) for size in request["sizes"]]
+    _run_parallel(
+        lambda size: results.extend(sending.ping(request["to"], size, request["limit"], request.get("count", 0))),
+        sizes,
+        request["at"],
+    )
+    return {"pinged": results}
+
+
+def _run_parallel(function: "Callable[..., None]", calls: "list[Any]", namespace: str) -> None:
     """Calls a function for each of ``calls`` at the same time, in one network."""
 
     def run(arguments: Any) -> None:
-        enter(place)
+        enter(namespace)
         function(*arguments)
 
     threads = [threading.Thread(target=run, args=(one,), daemon=True) for one in calls]
@@ -78,41 +82,41 @@ def _together(function: "Callable[..., None]", calls: "list[Any]", place: str) -
         thread.join()
 
 
-QUESTIONS = {
-    "process": lambda asked: {"pid": (PROCESSES.of(asked["at"]) or [1])[0]},
-    "container": lambda asked: reading.container(asked["at"], asked.get("words", [])),
-    "node": lambda asked: reading.node(),
-    "overlay": lambda asked: reading.overlay(asked["at"]),
-    "balancer": lambda asked: reading.balancer(asked["at"]),
-    "rules": lambda asked: {"rules": reading.rules()},
-    "dials": lambda asked: hearing.dials(asked["limit"]),
-    "ways": lambda asked: {"ways": [netlink.way_to(address) for address in asked["to"]]},
+HANDLERS = {
+    "process": lambda request: {"pid": (PROCESSES.of(request["at"]) or [1])[0]},
+    "container": lambda request: reading.container(request["at"], request.get("words", [])),
+    "node": lambda request: reading.node(),
+    "overlay": lambda request: reading.overlay(request["at"]),
+    "balancer": lambda request: reading.balancer(request["at"]),
+    "rules": lambda request: {"rules": reading.rules()},
+    "dials": lambda request: hearing.connect_attempts(request["limit"]),
+    "ways": lambda request: {"ways": [netlink.route_to(address) for address in request["to"]]},
     "connect": _connect,
     "resolve": _resolve,
     "ping": _ping,
-    "capture": lambda asked: capturing.capture(asked, lambda part: write(dict(part, id=asked["id"], more=True))),
-    "hold": lambda asked: capturing.hold(asked["name"], asked["seconds"]),
-    "hear": lambda asked: hearing.hear(
-        asked["port"], asked["limit"], lambda: write({"id": asked["id"], "more": True}), asked.get("marks", 0)
+    "capture": lambda request: capturing.capture(request, lambda part: write(dict(part, id=request["id"], more=True))),
+    "hold": lambda request: capturing.hold(request["name"], request["seconds"]),
+    "hear": lambda request: hearing.sniff(
+        request["port"], request["limit"], lambda: write({"id": request["id"], "more": True}), request.get("marks", 0)
     ),
-    "mark": lambda asked: {"problems": [sending.mark(*one) for one in asked["to"]]},
+    "mark": lambda request: {"problems": [sending.mark(*one) for one in request["to"]]},
 }  # type: dict[str, Callable[["dict[str, Any]"], dict[str, Any]]]
 
 
-def answer(line: str) -> None:
+def handle(line: str) -> None:
     """Works on one question."""
-    asked = json.loads(line)
-    with _room:
+    request = json.loads(line)
+    with _slots:
         try:
-            if asked.setdefault("at", "") or asked["do"] != "process":  # that one only shows that we are alive
-                enter(asked["at"])
-            found = QUESTIONS[asked["do"]](asked)
+            if request.setdefault("at", "") or request["do"] != "process":  # that one only shows that we are alive
+                enter(request["at"])
+            response = HANDLERS[request["do"]](request)
         except OSError as error:
-            found = {"problem": error.strerror or str(error)}
+            response = {"problem": error.strerror or str(error)}
         except Exception as error:
-            found = {"problem": "%s: %s" % (type(error).__name__, error), "trace": traceback.format_exc()}
-    found["id"] = asked["id"]
-    write(found)
+            response = {"problem": "%s: %s" % (type(error).__name__, error), "trace": traceback.format_exc()}
+    response["id"] = request["id"]
+    write(response)
 
 
 def main() -> None:
@@ -130,5 +134,5 @@ def main() -> None:
         lines = (rest + data).split(b"\n")
         rest = lines.pop()
         for line in filter(None, lines):
-            threading.Thread(target=answer, args=(line.decode(),), daemon=True).start()
+            threading.Thread(target=handle, args=(line.decode(),), daemon=True).start()
     os._exit(0)

@@ -9,50 +9,50 @@ from typing import Any
 _LINK, _ADDRESS, _ROUTE, _NEIGHBOUR = 18, 22, 26, 30
 _BRIDGE = 7
 #: Hundredths of a second for which somebody without an answer counts as being called.
-_JUST_NOW = 1500
+_RECENT = 1500
 #: Flags of an interface (linux/if.h).
 _UP, _RUNNING = 0x1, 0x40
 
 
-def _ask(kind: int, body: bytes, *, every: bool) -> "Iterator[tuple[bytes, dict[int, bytes]]]":
+def _request(kind: int, body: bytes, *, dump: bool) -> "Iterator[tuple[bytes, dict[int, bytes]]]":
     """Yields the fixed part and the attributes of each answer. Raises ``OSError``."""
     sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 0)
     sock.settimeout(3)
     size = {_LINK: 16, _ADDRESS: 8, _ROUTE: 12, _NEIGHBOUR: 12}[kind]
     try:
-        sock.send(struct.pack("=IHHII", 16 + len(body), kind, 0x301 if every else 1, 1, 0) + body)
+        sock.send(struct.pack("=IHHII", 16 + len(body), kind, 0x301 if dump else 1, 1, 0) + body)
         while True:
             data = sock.recv(1 << 20)
             while data:
-                length, answer = struct.unpack_from("=IH", data)
+                length, message_type = struct.unpack_from("=IH", data)
                 part, data = data[16:length], data[(length + 3) & ~3 :]
-                if answer == 3:
+                if message_type == 3:
                     return
-                if answer == 2:
+                if message_type == 2:
                     number = -struct.unpack_from("=i", part)[0]
                     if number:
                         raise OSError(number, os.strerror(number))
                     return
                 yield part[:size], _attributes(part[size:])
-            if not every:
+            if not dump:
                 return
     finally:
         sock.close()
 
 
 def _attributes(data: bytes) -> "dict[int, bytes]":
-    found = {}
+    attributes = {}
     while len(data) >= 4:
         length, kind = struct.unpack_from("=HH", data)
         if length < 4:
             break
-        found[kind & 0x3FFF] = data[4:length]
+        attributes[kind & 0x3FFF] = data[4:length]
         data = data[(length + 3) & ~3 :]
-    return found
+    return attributes
 
 
 def _all(kind: int, family: int = 0) -> "Iterator[tuple[bytes, dict[int, bytes]]]":
-    return _ask(kind, bytes([family]) + bytes(15), every=True)
+    return _request(kind, bytes([family]) + bytes(15), dump=True)
 
 
 def _number(data: "bytes | None") -> int:
@@ -71,46 +71,48 @@ def _mac(data: "bytes | None") -> str:
 
 def links() -> "list[dict[str, Any]]":
     """Returns what ``answers.Interface`` holds, for each interface of this network."""
-    found = {}  # type: dict[int, dict[str, Any]]
-    for fixed, more in _all(_LINK):
+    interfaces = {}  # type: dict[int, dict[str, Any]]
+    for fixed, attributes in _all(_LINK):
         index = struct.unpack_from("=i", fixed, 4)[0]
-        info = _attributes(more.get(18, b""))
+        info = _attributes(attributes.get(18, b""))
         data = _attributes(info.get(2, b""))
-        name = more.get(3, b"\0")[:-1].decode("utf-8", "replace")
+        name = attributes.get(3, b"\0")[:-1].decode("utf-8", "replace")
         kind = info.get(1, b"").rstrip(b"\0").decode("ascii", "replace")
         flags = struct.unpack_from("=I", fixed, 8)[0]
-        found[index] = {
+        interfaces[index] = {
             "name": name,
             "index": index,
-            "mtu": _number(more.get(4)),
+            "mtu": _number(attributes.get(4)),
             "kind": kind,
             "up": bool(flags & _UP),
             "plugged": bool(flags & _RUNNING),
-            "master": _number(more.get(10)),
-            "peer": _number(more.get(5)),
+            "master": _number(attributes.get(10)),
+            "peer": _number(attributes.get(5)),
             "port": int.from_bytes(data.get(15, b""), "big") if kind == "vxlan" else 0,
             "addresses": [],
         }
-    for fixed, more in _all(_ADDRESS):
+    for fixed, attributes in _all(_ADDRESS):
         index = struct.unpack_from("=I", fixed, 4)[0]
-        if index in found:
-            found[index]["addresses"].append("%s/%d" % (_address(more.get(2) or more.get(1)), fixed[1]))
-    return list(found.values())
+        if index in interfaces:
+            interfaces[index]["addresses"].append(
+                "%s/%d" % (_address(attributes.get(2) or attributes.get(1)), fixed[1])
+            )
+    return list(interfaces.values())
 
 
 def routes() -> "list[dict[str, Any]]":
     """Returns what ``answers.Route`` holds, for each route of the main table."""
     names = dict(socket.if_nameindex())
-    found = []
-    for fixed, more in _all(_ROUTE, socket.AF_INET):
+    entries = []
+    for fixed, attributes in _all(_ROUTE, socket.AF_INET):
         if fixed[4] == 254 and fixed[7] == 1:  # of the main table, to other machines
-            to = "%s/%d" % (_address(more.get(1)) or "0.0.0.0", fixed[1])
-            interface = names.get(_number(more.get(4)), "")
-            found.append({"to": to, "interface": interface, "gateway": _address(more.get(5))})
-    return found
+            to = "%s/%d" % (_address(attributes.get(1)) or "0.0.0.0", fixed[1])
+            interface = names.get(_number(attributes.get(4)), "")
+            entries.append({"to": to, "interface": interface, "gateway": _address(attributes.get(5))})
+    return entries
 
 
-def way_to(address: str) -> "dict[str, Any]":
+def route_to(address: str) -> "dict[str, Any]":
     """Returns the route that packets to an address take: what ``answers.Route`` holds."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     packed = socket.inet_pton(family, address)
@@ -118,11 +120,11 @@ def way_to(address: str) -> "dict[str, Any]":
     body += struct.pack("=HH", 4 + len(packed), 1) + packed
     names = dict(socket.if_nameindex())
     try:
-        for _fixed, more in _ask(_ROUTE, body, every=False):
+        for _fixed, attributes in _request(_ROUTE, body, dump=False):
             return {
                 "to": address,
-                "interface": names.get(_number(more.get(4)), ""),
-                "gateway": _address(more.get(5)),
+                "interface": names.get(_number(attributes.get(4)), ""),
+                "gateway": _address(attributes.get(5)),
             }
     except OSError as error:
         return {"to": address, "problem": error.strerror or str(error)}
@@ -132,12 +134,15 @@ def way_to(address: str) -> "dict[str, Any]":
 def neighbours() -> "dict[str, str]":
     """Returns the hardware address of each neighbour by its address; empty where it was asked for in vain just now: the
     kernel keeps such entries for good."""
-    found = {}
-    for _fixed, more in _all(_NEIGHBOUR, socket.AF_INET):
-        mac, times = _mac(more.get(2)), more.get(3, b"")  # hundredths of a second since it was confirmed, and used
-        if 1 in more and (mac or len(times) < 8 or struct.unpack_from("=I", times, 4)[0] < _JUST_NOW):
-            found[_address(more[1])] = mac
-    return found
+    macs = {}
+    for _fixed, attributes in _all(_NEIGHBOUR, socket.AF_INET):
+        mac, times = (
+            _mac(attributes.get(2)),
+            attributes.get(3, b""),
+        )  # hundredths of a second since it was confirmed, and used
+        if 1 in attributes and (mac or len(times) < 8 or struct.unpack_from("=I", times, 4)[0] < _RECENT):
+            macs[_address(attributes[1])] = mac
+    return macs
 
 
 def forwarding() -> "dict[str, str]":

@@ -11,7 +11,7 @@ _LIBC = ctypes.CDLL(None, use_errno=True)
 _NETWORK = 0x40000000  # CLONE_NEWNET
 
 #: Where docker keeps networks that no process holds. The first process is the node's, also for a helper container.
-KEPT = "/proc/1/root/run/docker/netns"
+NETNS_DIR = "/proc/1/root/run/docker/netns"
 #: Bytes that are read of a file of the node or its kernel. A container can make its socket tables any size.
 MAX_BYTES = 16 << 20
 #: Symbolic links that are followed in one path, as by the kernel.
@@ -97,26 +97,26 @@ class Processes:
     """Processes of each container, by the container's ID: what its control groups say, so that no engine is asked."""
 
     def __init__(self) -> None:
-        self.known = {}  # type: dict[str, list[int]]
+        self.by_container = {}  # type: dict[str, list[int]]
 
     def of(self, container: str) -> "list[int]":
         """Returns its processes, its first one in front; none where it does not run here."""
-        found = [pid for pid in self.known.get(container, ()) if container in read("/proc/%d/cgroup" % pid)]
-        if not found:
-            self.look()
-            found = self.known.get(container) or _below_shim(container)
-        return found
+        pids = [pid for pid in self.by_container.get(container, ()) if container in read("/proc/%d/cgroup" % pid)]
+        if not pids:
+            self.refresh()
+            pids = self.by_container.get(container) or _below_shim(container)
+        return pids
 
-    def look(self) -> None:
+    def refresh(self) -> None:
         """Reads which container each process of this node is in."""
-        found = {}  # type: dict[str, list[int]]
+        by_container = {}  # type: dict[str, list[int]]
         for pid in _pids():
             match = _CONTAINER.search(read("/proc/%d/cgroup" % pid))
             if match:
-                found.setdefault(match.group(), []).append(pid)
-        for pids in found.values():
+                by_container.setdefault(match.group(), []).append(pid)
+        for pids in by_container.values():
             pids.sort(key=lambda pid: (not _is_first(pid), pid))
-        self.known = found
+        self.by_container = by_container
 
 
 def _pids() -> "list[int]":
@@ -158,19 +158,19 @@ def _is_first(pid: int) -> bool:
 PROCESSES = Processes()
 
 
-def enter(place: str) -> None:
+def enter(namespace: str) -> None:
     """Moves this thread into a network: of the node (empty), of a container (its ID), or one that docker keeps, such as
     ``lb_ho85tg0k5``. Raises ``OSError``."""
-    if not place:
+    if not namespace:
         path = "/proc/1/ns/net"
-    elif _CONTAINER.fullmatch(place):
-        pids = PROCESSES.of(place)
+    elif _CONTAINER.fullmatch(namespace):
+        pids = PROCESSES.of(namespace)
         if not pids:
             raise OSError("the container does not run here")
         path = "/proc/%d/ns/net" % pids[0]
     else:
-        path = os.path.join(KEPT, kept(place))
-    if not place and not os.access(path, os.R_OK) and _is_rootless():
+        path = os.path.join(NETNS_DIR, netns_file(namespace))
+    if not namespace and not os.access(path, os.R_OK) and _is_rootless():
         raise OSError("the engine is rootless, and cannot enter the node's own network")
     descriptor = os.open(path, os.O_RDONLY)
     try:
@@ -180,10 +180,10 @@ def enter(place: str) -> None:
         os.close(descriptor)
 
 
-def kept(name: str) -> str:
+def netns_file(name: str) -> str:
     """Returns the file of a network that docker keeps. An overlay's has a number in front, which counts up."""
-    names = os.listdir(KEPT)
-    found = [one for one in names if one == name or one.partition("-")[2] == name]
-    if not found:
+    names = os.listdir(NETNS_DIR)
+    matches = [one for one in names if one == name or one.partition("-")[2] == name]
+    if not matches:
         raise OSError("this node is not on that network")
-    return found[0]
+    return matches[0]

@@ -9,8 +9,8 @@ import subprocess
 from typing import Any
 
 from backends.inside.on_node import netlink
-from backends.inside.on_node.places import KEPT, PROCESSES, enter, read
-from backends.inside.on_node.sending import Resolver
+from backends.inside.on_node.places import NETNS_DIR, PROCESSES, enter, read
+from backends.inside.on_node.sending import ResolverConfig
 
 _STATES = {
     1: "open",
@@ -26,32 +26,32 @@ _STATES = {
 }
 _PROXY = re.compile(r"(https?|all|no|ftp)_proxy", re.IGNORECASE)
 #: Rules of a packet filter that decide, and those that lead to docker's own.
-_DECIDES = re.compile(r"-j (DROP|REJECT|DOCKER\S*|DNAT|MARK|SNAT|REDIRECT)\b")
+_RELEVANT_RULE = re.compile(r"-j (DROP|REJECT|DOCKER\S*|DNAT|MARK|SNAT|REDIRECT)\b")
 #: Kernel modules that the swarm's networks need.
 _MODULES = ("vxlan", "ip_vs", "br_netfilter", "esp4")
 #: Sockets and rules that are told of at most.
-_MOST = 3000
+_MAX_ITEMS = 3000
 #: Bytes that are read of a process's environment: all that the kernel passes to a program by default.
 _MAX_ENVIRONMENT = 2 << 20
 
 
-def container(id: str, words: "list[str]") -> "dict[str, Any]":
+def container(id: str, terms: "list[str]") -> "dict[str, Any]":
     """Returns what ``answers.Inside`` holds. Of the environment only proxies are told, and values with one of
     ``words``."""
     pids = PROCESSES.of(id)
     if not pids:
         raise OSError("the container does not run here")
     environment = {}  # type: dict[str, str]
-    resolver = Resolver("/proc/%d/root" % pids[0], [])
+    resolver = ResolverConfig("/proc/%d/root" % pids[0], [])
     warnings = {resolver.warning}
     for pid in reversed(pids[:50]):
         for pair in read("/proc/%d/environ" % pid, _MAX_ENVIRONMENT).split("\0"):
             name, _, value = pair.partition("=")
-            if _PROXY.fullmatch(name) or any(word in value for word in words):
-                if len(environment) < _MOST or name in environment:
+            if _PROXY.fullmatch(name) or any(word in value for word in terms):
+                if len(environment) < _MAX_ITEMS or name in environment:
                     environment[name[:500]] = value[:500]
                 else:
-                    warnings.add("only %d variables of its environment were read" % _MOST)
+                    warnings.add("only %d variables of its environment were read" % _MAX_ITEMS)
     status = read("/proc/%d/stat" % pids[0]).rpartition(")")[2].split()
     return {
         "interfaces": netlink.links(),
@@ -89,23 +89,23 @@ def _age(status: "list[str]") -> float:
 
 def _counters(*files: str) -> "dict[str, int]":
     """Returns the counters of this network that tell of lost packets."""
-    found = {}  # type: dict[str, int]
+    counters = {}  # type: dict[str, int]
     for file in files:
         lines = read("/proc/thread-self/net/" + file).splitlines()
         for names, values in zip(lines[::2], lines[1::2]):
             pairs = zip(names.split()[1:], values.split()[1:])
-            found.update((name, int(value)) for name, value in pairs if name in ("InCsumErrors", "AttemptFails"))
-    return found
+            counters.update((name, int(value)) for name, value in pairs if name in ("InCsumErrors", "AttemptFails"))
+    return counters
 
 
 def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
     """Returns what ``answers.Socket`` holds: those of this network, equal ones counted together."""
     owners = _owners(pids)
-    found = {}  # type: dict[tuple[Any, ...], dict[str, Any]]
+    groups = {}  # type: dict[tuple[Any, ...], dict[str, Any]]
     for table in ("tcp", "tcp6", "udp", "udp6"):
         for line in read("/proc/thread-self/net/" + table).splitlines()[1:]:
             parts = line.split()
-            local, remote = _end(parts[1]), _end(parts[2])
+            local, remote = _parse_endpoint(parts[1]), _parse_endpoint(parts[2])
             state = _STATES.get(int(parts[3], 16), "other")
             if table[:3] == "udp":
                 state = "listening" if not remote[1] else "open"
@@ -115,10 +115,10 @@ def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
             port = local[1] if listens else 0
             key = (table[:3], local[0], port, remote, state, owners.get(parts[9], ""))
             waiting = int(parts[4].partition(":")[2], 16) if listens else int(parts[4].partition(":")[0], 16)
-            if key in found:
-                found[key]["count"] += 1
-            elif len(found) < _MOST:
-                found[key] = {
+            if key in groups:
+                groups[key]["count"] += 1
+            elif len(groups) < _MAX_ITEMS:
+                groups[key] = {
                     "protocol": table[:3],
                     "local": local[0],
                     "port": port,
@@ -129,15 +129,15 @@ def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
                     "waiting": waiting,
                     "count": 1,
                 }
-    return list(found.values())
+    return list(groups.values())
 
 
-def everybody() -> "list[int]":
+def all_pids() -> "list[int]":
     """Returns all processes of this node, the newest last."""
     return sorted(int(name) for name in os.listdir("/proc") if name.isdigit())
 
 
-def _end(text: str) -> "tuple[str, int]":
+def _parse_endpoint(text: str) -> "tuple[str, int]":
     """Decodes an address of the kernel's tables."""
     address, _, port = text.partition(":")
     raw = b"".join(struct.pack("=I", int(address[at : at + 8], 16)) for at in range(0, len(address), 8))
@@ -148,17 +148,17 @@ def _end(text: str) -> "tuple[str, int]":
 
 def _owners(pids: "list[int]") -> "dict[str, str]":
     """Returns the name of the program that has each socket, by the socket's number."""
-    found = {}  # type: dict[str, str]
-    for pid in pids[:_MOST]:
+    owners = {}  # type: dict[str, str]
+    for pid in pids[:_MAX_ITEMS]:
         name = read("/proc/%d/comm" % pid).strip()
         try:
             for descriptor in os.listdir("/proc/%d/fd" % pid):
                 target = os.readlink("/proc/%d/fd/%s" % (pid, descriptor))
                 if target[:8] == "socket:[":
-                    found[target[8:-1]] = name
+                    owners[target[8:-1]] = name
         except OSError:
             continue
-    return found
+    return owners
 
 
 def overlay(network: str) -> "dict[str, Any]":
@@ -170,10 +170,10 @@ def overlay(network: str) -> "dict[str, Any]":
     }
 
 
-def balancer(place: str) -> "dict[str, Any]":
+def balancer(namespace: str) -> "dict[str, Any]":
     """Returns what ``answers.Balancer`` holds: where a network's load balancer, which the thread is in, sends what
     comes to its virtual addresses."""
-    marks, found = {}, {}  # type: dict[str, str], dict[str, list[str]]
+    marks, backends = {}, {}  # type: dict[str, str], dict[str, list[str]]
     for rule in rules("mangle"):
         mark = re.search(r"--set-x?mark (0x[0-9a-f]+)", rule)
         if mark:
@@ -183,19 +183,19 @@ def balancer(place: str) -> "dict[str, Any]":
             marks[str(int(mark.group(1), 16))] = name
     mark_now = ""
     for line in read("/proc/thread-self/net/ip_vs").splitlines()[3:]:
-        words = line.split()
-        if words[0] == "FWM":
-            mark_now = marks.get(str(int(words[1], 16)), words[1])
-            found[mark_now] = []
-        elif words[0] == "->" and mark_now:
-            found[mark_now].append(_address(words[1].partition(":")[0]))
+        fields = line.split()
+        if fields[0] == "FWM":
+            mark_now = marks.get(str(int(fields[1], 16)), fields[1])
+            backends[mark_now] = []
+        elif fields[0] == "->" and mark_now:
+            backends[mark_now].append(_address(fields[1].partition(":")[0]))
     return {
         "interfaces": netlink.links(),
         "forwards": read("/proc/sys/net/ipv4/ip_forward").strip() == "1",
         "balances": os.path.exists("/proc/thread-self/net/ip_vs"),
-        "targets": found,
+        "targets": backends,
         "marked": sorted(marks.values()),
-        "connections": _balanced(),
+        "connections": _ipvs_connections(),
     }
 
 
@@ -204,20 +204,20 @@ def _address(text: str) -> str:
     return socket.inet_ntoa(struct.pack("!I", int(text, 16)))
 
 
-def _balanced() -> "list[list[str]]":
+def _ipvs_connections() -> "list[list[str]]":
     """Returns client and virtual address of each open connection that the balancer knows."""
     lines = read("/proc/thread-self/net/ip_vs_conn").splitlines()[1:]
     rows = [line.split() for line in lines if " ESTABLISHED" in line]
-    return [[_address(row[1]), _address(row[3])] for row in rows[:_MOST]]
+    return [[_address(row[1]), _address(row[3])] for row in rows[:_MAX_ITEMS]]
 
 
 def rules(table: str = "") -> "list[str]":
     """Returns the rules of the packet filter that decide something, each with its counters and its table in front. Both
     kinds are read: rules of the one that docker does not use count all the same."""
-    found = []  # type: list[str]
+    lines = []  # type: list[str]
     for program in ("iptables-nft-save", "iptables-legacy-save", "iptables-save"):
         path = shutil.which(program, path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
-        if not path or (program == "iptables-save" and found):
+        if not path or (program == "iptables-save" and lines):
             continue
         command = [path, "-c"] + (["-t", table] if table else [])
         try:
@@ -226,13 +226,13 @@ def rules(table: str = "") -> "list[str]":
             ).stdout.decode("utf-8", "replace")
         except (OSError, subprocess.SubprocessError):
             continue
-        now = ""
+        current_table = ""
         for line in text.splitlines():
             if line[:1] == "*":
-                now = line[1:]
-            elif (line[:1] == "[" and _DECIDES.search(line)) or line[:1] == ":":
-                found.append("%s %s" % (now, line))
-    return found[:_MOST]
+                current_table = line[1:]
+            elif (line[:1] == "[" and _RELEVANT_RULE.search(line)) or line[:1] == ":":
+                lines.append("%s %s" % (current_table, line))
+    return lines[:_MAX_ITEMS]
 
 
 def node() -> "dict[str, Any]":
@@ -243,14 +243,14 @@ def node() -> "dict[str, Any]":
     missing = [
         name for name in _MODULES if not os.path.isdir("/sys/module/" + name) and "/%s.ko" % name not in built_in
     ]
-    loads = shutil.which("modprobe", path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
+    modprobe = shutil.which("modprobe", path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
     for name in list(missing):
-        if loads and not subprocess.run([loads, "-nq", name], stderr=subprocess.DEVNULL).returncode:
+        if modprobe and not subprocess.run([modprobe, "-nq", name], stderr=subprocess.DEVNULL).returncode:
             missing.remove(name)
     interfaces = netlink.links()
-    for one in interfaces:
-        driver = "/sys/class/net/%s/device/driver" % one["name"]
-        one["driver"] = os.path.basename(os.readlink(driver)) if os.path.islink(driver) else ""
+    for interface in interfaces:
+        driver = "/sys/class/net/%s/device/driver" % interface["name"]
+        interface["driver"] = os.path.basename(os.readlink(driver)) if os.path.islink(driver) else ""
     missing = [name for name in missing if not has.get(name)]
     return {
         "interfaces": interfaces,
@@ -258,30 +258,30 @@ def node() -> "dict[str, Any]":
         "forwards": read("/proc/sys/net/ipv4/ip_forward").strip() == "1",
         "missing": missing,
         "rules": rules(),
-        "sockets": [one for one in sockets(everybody()) if one["state"] == "listening"],
+        "sockets": [one for one in sockets(all_pids()) if one["state"] == "listening"],
         "secrets": _counters_of_ipsec(),
-        "held": held(),
+        "held": namespace_addresses(),
     }
 
 
-def held() -> "list[list[Any]]":
+def namespace_addresses() -> "list[list[Any]]":
     """Returns name, address and the other end's index of each interface in the networks that docker keeps: those of
     containers have the head of an ID as name."""
-    found = []  # type: list[list[Any]]
-    for name in sorted(os.listdir(KEPT))[:_MOST] if os.path.isdir(KEPT) else []:
+    entries = []  # type: list[list[Any]]
+    for name in sorted(os.listdir(NETNS_DIR))[:_MAX_ITEMS] if os.path.isdir(NETNS_DIR) else []:
         try:
             enter(name)
             links = netlink.links()
         except OSError:
             continue  # it has just gone
-        found += [[name, a.partition("/")[0], one["peer"]] for one in links for a in one["addresses"]]
-    return [one for one in found if one[1] not in ("127.0.0.1", "::1")]
+        entries += [[name, a.partition("/")[0], one["peer"]] for one in links for a in one["addresses"]]
+    return [one for one in entries if one[1] not in ("127.0.0.1", "::1")]
 
 
 def _counters_of_ipsec() -> "dict[str, int]":
-    found = {}
+    counters = {}
     for line in read("/proc/thread-self/net/xfrm_stat").splitlines():
         name, value = line.split()
         if int(value):
-            found[name] = int(value)
-    return found
+            counters[name] = int(value)
+    return counters

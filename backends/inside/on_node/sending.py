@@ -20,44 +20,44 @@ MAX_HOSTS, MAX_RESOLV_CONF, MAX_ENTRIES = 1 << 20, 64 << 10, 64
 
 def connect(host: str, port: int, limit: float) -> "dict[str, Any]":
     """Returns what ``answers.Connected`` holds: ``open``, ``refused``, ``silent``, or the kernel's own words."""
-    began = time.monotonic()
-    found = {"host": host, "port": port}  # type: dict[str, Any]
+    started = time.monotonic()
+    response = {"host": host, "port": port}  # type: dict[str, Any]
     sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
     sock.settimeout(limit)
     try:
         sock.connect((host, port))
-        found["result"] = "open"
+        response["result"] = "open"
     except socket.timeout:
-        found["result"] = "silent"
+        response["result"] = "silent"
     except OSError as error:
-        words = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "silent"}
-        found["result"] = words.get(error.errno or 0, error.strerror or str(error))
+        results = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "silent"}
+        response["result"] = results.get(error.errno or 0, error.strerror or str(error))
     finally:
         sock.close()
-    found["ms"] = round((time.monotonic() - began) * 1000, 2)
-    return found
+    response["ms"] = round((time.monotonic() - started) * 1000, 2)
+    return response
 
 
 def send(host: str, port: int, limit: float) -> "dict[str, Any]":
     """The same for UDP: ``open`` where something answers an empty datagram, ``refused`` where the port is closed.
     Silence is the rule there, and tells nothing."""
-    began = time.monotonic()
-    found = {"host": host, "port": port, "result": "silent"}  # type: dict[str, Any]
+    started = time.monotonic()
+    response = {"host": host, "port": port, "result": "silent"}  # type: dict[str, Any]
     sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM)
     sock.settimeout(limit)
     try:
         sock.connect((host, port))
         sock.send(b"")
         sock.recv(1)
-        found["result"] = "open"
+        response["result"] = "open"
     except socket.timeout:
         pass
     except OSError as error:
-        found["result"] = "refused" if error.errno == errno.ECONNREFUSED else error.strerror or str(error)
+        response["result"] = "refused" if error.errno == errno.ECONNREFUSED else error.strerror or str(error)
     finally:
         sock.close()
-    found["ms"] = round((time.monotonic() - began) * 1000, 2)
-    return found
+    response["ms"] = round((time.monotonic() - started) * 1000, 2)
+    return response
 
 
 def mark(host: str, port: int, text: str) -> str:
@@ -80,47 +80,47 @@ def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[
     sock = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
     sock.setsockopt(socket.IPPROTO_IP, _DISCOVER, _PROBE)
     mark, end = random.randrange(1, 65536), time.monotonic() + limit
-    found = {host: {"host": host, "size": size, "result": "silent"} for host in hosts}  # type: dict[str, dict[str, Any]]
-    began, due, number = {}, 0.0, 0  # type: dict[tuple[str, int], float], float, int
-    most, pause = (count, 0.004) if count else (3, limit / 4)
-    answered = {host: set() for host in hosts}  # type: dict[str, set[int]]
+    results = {host: {"host": host, "size": size, "result": "silent"} for host in hosts}  # type: dict[str, dict[str, Any]]
+    send_times, due, number = {}, 0.0, 0  # type: dict[tuple[str, int], float], float, int
+    max_pings, pause = (count, 0.004) if count else (3, limit / 4)
+    replies = {host: set() for host in hosts}  # type: dict[str, set[int]]
     try:
         while time.monotonic() < end:
-            waiting = [host for host in hosts if found[host]["result"] == "silent" or 0 < len(answered[host]) < count]
+            waiting = [host for host in hosts if results[host]["result"] == "silent" or 0 < len(replies[host]) < count]
             if not waiting:
                 break
             now = time.monotonic()
-            if now >= due and number < most:
+            if now >= due and number < max_pings:
                 number, due = number + 1, now + pause
                 for host in waiting:
-                    began[host, number] = time.monotonic()
-                    _echo(sock, host, mark, number, size, found[host])
-            wait = min(end, due if number < most else end) - time.monotonic()
+                    send_times[host, number] = time.monotonic()
+                    _echo(sock, host, mark, number, size, results[host])
+            wait = min(end, due if number < max_pings else end) - time.monotonic()
             if not select.select([sock], [], [], max(0.0, wait))[0]:
                 continue
             data, sender = sock.recvfrom(2048)
             inner = data[(data[0] & 15) * 4 :]
-            if inner[0] == 0 and inner[4:6] == struct.pack("!H", mark) and sender[0] in found:
-                which = struct.unpack_from("!H", inner, 6)[0]
-                asked = began.get((sender[0], which), time.monotonic())
-                if not answered[sender[0]]:
-                    found[sender[0]].update(result="ok", ms=round((time.monotonic() - asked) * 1000, 2))
-                answered[sender[0]].add(which)
+            if inner[0] == 0 and inner[4:6] == struct.pack("!H", mark) and sender[0] in results:
+                sequence = struct.unpack_from("!H", inner, 6)[0]
+                sent_at = send_times.get((sender[0], sequence), time.monotonic())
+                if not replies[sender[0]]:
+                    results[sender[0]].update(result="ok", ms=round((time.monotonic() - sent_at) * 1000, 2))
+                replies[sender[0]].add(sequence)
             elif inner[0] == 3 and len(inner) >= 36:  # it tells of a packet that did not arrive, and holds its head
                 to = socket.inet_ntoa(inner[24:28])
-                if to in found and inner[17] == 1 and inner[32:34] == struct.pack("!H", mark):
+                if to in results and inner[17] == 1 and inner[32:34] == struct.pack("!H", mark):
                     if inner[1] == 4:
-                        found[to].update(result="too big", mtu=struct.unpack_from("!H", inner, 6)[0], by=sender[0])
+                        results[to].update(result="too big", mtu=struct.unpack_from("!H", inner, 6)[0], by=sender[0])
                     else:
-                        found[to].update(result="unreachable", by=sender[0])
+                        results[to].update(result="unreachable", by=sender[0])
     finally:
         sock.close()
     for host in hosts if count else ():
-        found[host].update(sent=number, lost=number - len(answered[host]))
-    return list(found.values())
+        results[host].update(sent=number, lost=number - len(replies[host]))
+    return list(results.values())
 
 
-def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, found: "dict[str, Any]") -> None:
+def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, result: "dict[str, Any]") -> None:
     data = struct.pack("!BBHHH", 8, 0, 0, mark, number) + bytes(max(0, size - 28))
     total = sum(struct.unpack("!%dH" % ((len(data) + 1) // 2), data + bytes(len(data) % 2)))
     total = (total >> 16) + (total & 0xFFFF)
@@ -128,10 +128,10 @@ def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, fou
     try:
         sock.sendto(data[:2] + struct.pack("!H", ~total & 0xFFFF) + data[4:], (host, 0))
     except OSError as error:
-        found["result"] = "too big" if error.errno == errno.EMSGSIZE else error.strerror or str(error)
+        result["result"] = "too big" if error.errno == errno.EMSGSIZE else error.strerror or str(error)
 
 
-class Resolver:
+class ResolverConfig:
     """A container's resolver settings, and what its hosts file says of ``names``. ``root`` is its root directory."""
 
     def __init__(self, root: str, names: "list[str]") -> None:
@@ -142,9 +142,9 @@ class Resolver:
         self._warnings = {settings_warning, hosts_warning}
         self._parse_settings(settings)
         for line in hosts.splitlines() if names else ():
-            words = line.partition("#")[0].lower().split()
-            for name in self.hosts.keys() & words[1:] if words and _is_address(words[0]) else ():
-                self.hosts[name].append(words[0])
+            fields = line.partition("#")[0].lower().split()
+            for name in self.hosts.keys() & fields[1:] if fields and _is_address(fields[0]) else ():
+                self.hosts[name].append(fields[0])
         self.hosts = {
             name: self._limited(value, "addresses of a name in /etc/hosts") for name, value in self.hosts.items()
         }
@@ -152,14 +152,14 @@ class Resolver:
 
     def _parse_settings(self, text: str) -> None:
         for line in text.splitlines():
-            words = line.split()
-            if len(words) < 2:
+            fields = line.split()
+            if len(fields) < 2:
                 continue
-            if words[0] == "nameserver" and _is_address(words[1]):
-                self.servers.append(words[1])
-            elif words[0] in ("search", "domain"):
-                self.domains = [domain[:255] for domain in words[1:] if domain != "."]
-            elif words[0] == "options":
+            if fields[0] == "nameserver" and _is_address(fields[1]):
+                self.servers.append(fields[1])
+            elif fields[0] in ("search", "domain"):
+                self.domains = [domain[:255] for domain in fields[1:] if domain != "."]
+            elif fields[0] == "options":
                 self.dots = max([self.dots] + [int(dots) for dots in re.findall(r"\sndots:([0-9]{1,9})", line)])
         self.servers = self._limited(self.servers, "name servers in /etc/resolv.conf")
         self.domains = self._limited(self.domains, "search domains in /etc/resolv.conf")
@@ -180,49 +180,49 @@ def _is_address(text: str) -> bool:
     return len(zone) < 16 and "%" not in zone and not text.endswith("%")
 
 
-def resolve(name: str, resolver: Resolver, limit: float) -> "dict[str, Any]":
+def resolve(name: str, resolver: ResolverConfig, limit: float) -> "dict[str, Any]":
     """Looks a name up as a program in the container does: in its hosts file, then at its name servers, with its search
     domains. Returns what ``answers.Named`` holds."""
-    began = time.monotonic()
-    found = {"name": name, "addresses": resolver.hosts[name.lower()], "by": "", "full": name}  # type: dict[str, Any]
-    found.update(result="no such name", warning=resolver.warning)
-    if found["addresses"]:
-        found.update(by="hosts", result="ok")
-        return found
+    started = time.monotonic()
+    response = {"name": name, "addresses": resolver.hosts[name.lower()], "by": "", "full": name}  # type: dict[str, Any]
+    response.update(result="no such name", warning=resolver.warning)
+    if response["addresses"]:
+        response.update(by="hosts", result="ok")
+        return response
     servers, domains, dots = resolver.servers, resolver.domains, resolver.dots
     order = [name] + ["%s.%s" % (name, domain) for domain in domains]
     if name.count(".") < dots and not name.endswith("."):
         order = order[1:] + order[:1]
     if not servers:
-        found["result"] = "file not read" if "resolv.conf" in resolver.warning else "no server"
+        response["result"] = "file not read" if "resolv.conf" in resolver.warning else "no server"
     for full in order:
         for server in servers[:3]:
-            code, addresses = ask(server, full, limit)
+            code, addresses = query_dns(server, full, limit)
             if code == "ok" and addresses:
-                found.update(by=server, full=full, result="ok", addresses=addresses)
-                found["ms"] = round((time.monotonic() - began) * 1000, 2)
-                return found
+                response.update(by=server, full=full, result="ok", addresses=addresses)
+                response["ms"] = round((time.monotonic() - started) * 1000, 2)
+                return response
             if code in ("ok", "no such name"):
                 break  # it has answered; the next one is only for silence
-            found.update(result=code, by=server)
-    found["ms"] = round((time.monotonic() - began) * 1000, 2)
-    return found
+            response.update(result=code, by=server)
+    response["ms"] = round((time.monotonic() - started) * 1000, 2)
+    return response
 
 
-def ask(server: str, name: str, limit: float) -> "tuple[str, list[str]]":
+def query_dns(server: str, name: str, limit: float) -> "tuple[str, list[str]]":
     """Asks a name server for the IPv4 addresses of a name, then for IPv6 ones. Never by the C library, which would read
     the node's own files."""
-    found = _ask(server, name, 1, limit)
-    return found if found[1] or found[0] not in ("ok", "no such name") else _ask(server, name, 28, limit)
+    ipv4 = _query(server, name, 1, limit)
+    return ipv4 if ipv4[1] or ipv4[0] not in ("ok", "no such name") else _query(server, name, 28, limit)
 
 
-def _ask(server: str, name: str, kind: int, limit: float) -> "tuple[str, list[str]]":
-    mark = os.urandom(2)
+def _query(server: str, name: str, kind: int, limit: float) -> "tuple[str, list[str]]":
+    query_id = os.urandom(2)
     try:
         labels = [label.encode("idna") for label in name.rstrip(".").split(".")]
     except UnicodeError:
         return "no such name", []
-    query = mark + struct.pack("!HHHHH", 0x0100, 1, 0, 0, 0)
+    query = query_id + struct.pack("!HHHHH", 0x0100, 1, 0, 0, 0)
     query += b"".join(bytes([len(label)]) + label for label in labels) + b"\0" + struct.pack("!HH", kind, 1)
     sock = socket.socket(socket.AF_INET6 if ":" in server else socket.AF_INET, socket.SOCK_DGRAM)
     try:
@@ -232,9 +232,9 @@ def _ask(server: str, name: str, kind: int, limit: float) -> "tuple[str, list[st
             sock.send(query)
             try:
                 data = sock.recv(65535)
-                while data[:2] != mark:
+                while data[:2] != query_id:
                     data = sock.recv(65535)
-                return _answers(data, kind)
+                return _parse_answers(data, kind)
             except socket.timeout:
                 continue
         return "silent", []
@@ -244,12 +244,12 @@ def _ask(server: str, name: str, kind: int, limit: float) -> "tuple[str, list[st
         sock.close()
 
 
-def _answers(data: bytes, kind: int) -> "tuple[str, list[str]]":
+def _parse_answers(data: bytes, kind: int) -> "tuple[str, list[str]]":
     flags, questions, count = struct.unpack_from("!HHH", data, 2)
     code = flags & 15
     if code:
         return {3: "no such name", 2: "server failure", 5: "refused by the server"}.get(code, "error %d" % code), []
-    at, found = 12, []
+    at, addresses = 12, []
     for _ in range(questions):
         at = _skip(data, at) + 4
     for _ in range(count):
@@ -258,9 +258,9 @@ def _answers(data: bytes, kind: int) -> "tuple[str, list[str]]":
         at += 10
         if is_a == kind:
             family = socket.AF_INET if kind == 1 else socket.AF_INET6
-            found.append(socket.inet_ntop(family, data[at : at + length]))
+            addresses.append(socket.inet_ntop(family, data[at : at + length]))
         at += length
-    return "ok", found
+    return "ok", addresses
 
 
 def _skip(data: bytes, at: int) -> int:
@@ -272,7 +272,7 @@ def _skip(data: bytes, at: int) -> int:
     return at + 1
 
 
-def answer_of(server: str, name: str, limit: float) -> "dict[str, Any]":
+def resolve_at(server: str, name: str, limit: float) -> "dict[str, Any]":
     """Asks one name server for one name, without hosts file and search domains."""
-    code, addresses = ask(server, name, limit)
+    code, addresses = query_dns(server, name, limit)
     return {"name": name, "full": name, "by": server, "result": code, "addresses": addresses}

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
 #: Seconds between two parts of long work. A key needs several turns of the loop, so a single one is not enough.
-BREATH = 0.003
+YIELD_DELAY = 0.003
 
 
 class Clock(Protocol):
@@ -44,48 +44,48 @@ class SystemClock:
 
 
 @contextlib.asynccontextmanager
-async def within(clock: Clock, seconds: float, spared: Callable[[], float]) -> AsyncIterator[None]:
+async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[], float]) -> AsyncIterator[None]:
     """Cancels the block and raises ``TimeoutError`` after so many seconds of ``clock``. Does not count the seconds by
     which ``spared`` grows meanwhile."""
-    deadline = clock.monotonic() + seconds - spared()
+    deadline = clock.monotonic() + seconds - excluded_time()
     cancel: Callable[[], object]
 
-    def look() -> None:
+    def check() -> None:
         nonlocal cancel
-        if (left := deadline + spared() - clock.monotonic()) > 1e-6:
-            cancel = clock.call_later(left, look)
+        if (left := deadline + excluded_time() - clock.monotonic()) > 1e-6:
+            cancel = clock.call_later(left, check)
         else:
             limit.reschedule(0)
 
     async with asyncio.timeout(None) as limit:
-        cancel = clock.call_later(seconds, look)
+        cancel = clock.call_later(seconds, check)
         try:
             yield
         finally:
             cancel()
 
 
-class Alarm:
+class WakeableTimer:
     """Timer that can be ended early."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._over = asyncio.Event()
+        self._woken = asyncio.Event()
 
-    def ring(self) -> None:
+    def wake(self) -> None:
         """Ends the wait, or the next one."""
-        self._over.set()
+        self._woken.set()
 
     def clear(self) -> None:
         """Cancels an earlier ``ring``."""
-        self._over.clear()
+        self._woken.clear()
 
     async def wait(self, seconds: float | None) -> None:
         """Waits until it is rung, for so many seconds at most; ``None`` is no limit."""
-        cancel = None if seconds is None else self._clock.call_later(seconds, self.ring)
+        cancel = None if seconds is None else self._clock.call_later(seconds, self.wake)
         try:
-            await self._over.wait()
+            await self._woken.wait()
         finally:
             if cancel is not None:
                 cancel()
-        self._over.clear()
+        self._woken.clear()

@@ -4,24 +4,24 @@ from __future__ import annotations
 
 from backends.errors import WrongEngine
 from backends.model import ClockOffset, EngineInfo, Kind
-from backends.state.event_times import better
+from backends.state.event_times import choose_offset
 from backends.state.feed.agenda import Agenda
 from backends.state.feed.clock import Clock
-from backends.state.fold.inputs import ClockChanged, ClockMeasured, Dirty, EngineTold, Input, ManagerTrouble
+from backends.state.fold.inputs import ClockChanged, ClockMeasured, Dirty, EngineInfoReceived, Input, ManagerProblem
 from backends.state.manager_problems import plain_error, why_no_manager
 from backends.state.store import Store
 
 #: Seconds by which the first answers may be older than the session (``backends.engine.prefetch``).
-FETCHED_BEFORE = 1.0
+PREFETCH_AGE = 1.0
 #: Seconds by which an engine's clock must fall behind the known offset to count as set back.
 _STEP = 1.0
 #: Seconds until an engine is believed that it is in no swarm. One that is being stopped reports that for as long as its
 #: containers take to end, and takes no new connections. The swarm's state is forgotten once it takes one, or still
 #: reports the same after this time.
-_BELIEVED_AFTER = 20.0
+_LEAVE_GRACE = 20.0
 STOPPING = "The engine is being stopped."
 #: States in which an engine does not tell its node ID.
-_UNSURE = {
+_STATES_WITHOUT_NODE_ID = {
     "locked": ("is locked", "docker swarm unlock opens it."),
     "pending": ("is still joining the swarm", ""),
     "error": ("cannot take part in the swarm", "Its log says why."),
@@ -31,12 +31,14 @@ _UNSURE = {
 class EngineStatus:
     """Last known status of one engine; adjusts its agenda."""
 
-    def __init__(self, store: Store, agenda: Agenda, clock: Clock, *, primary: bool, meant: str = "") -> None:
+    def __init__(
+        self, store: Store, agenda: Agenda, clock: Clock, *, primary: bool, expected_node_id: str = ""
+    ) -> None:
         """``meant`` is the node ID that this engine should have; empty accepts any."""
         self._store, self._agenda, self._clock, self._primary = store, agenda, clock, primary
-        self._meant = meant
+        self._expected_node_id = expected_node_id
         self._offset: float | None = None
-        self._clock_of: ClockOffset | None = None
+        self._measured_offset: ClockOffset | None = None
         self._left_since: float | None = None
         self.problem = ""
         """Sentence if the engine is being stopped, else empty."""
@@ -45,21 +47,21 @@ class EngineStatus:
         self.node_id = ""
         self.fresh = 0.0
         """Time of the engine's last sign of life, by our clock."""
-        self.last_heard = 0.0
+        self.last_seen = 0.0
         """The same in monotonic seconds."""
 
     # -- its clock --------------------------------------------------------------------------------------
 
-    def heard(self) -> None:
+    def mark_alive(self) -> None:
         """Notes a sign of life."""
         self.fresh = self._clock.time()
-        self.last_heard = self._clock.monotonic()
+        self.last_seen = self._clock.monotonic()
 
     def engine_time(self) -> float:
         """Returns the present time by the engine's clock, or a little earlier."""
         return self._clock.time() + (self._offset or 0.0)
 
-    def happened(self, time: float) -> None:
+    def on_event(self, time: float) -> None:
         """Notes an event that just arrived from this engine, with ``time`` by its clock."""
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:
@@ -74,64 +76,64 @@ class EngineStatus:
 
     # -- its part in the swarm --------------------------------------------------------------------------
 
-    def begin(self, info: EngineInfo, *, first: bool) -> list[Input]:
+    def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
         """Begins a session. Raises as ``told``."""
-        self.heard()
-        told = self.told(info)
-        self.first_at = self.engine_time() - FETCHED_BEFORE if first else None
-        return told
+        self.mark_alive()
+        inputs = self.on_info(info)
+        self.first_at = self.engine_time() - PREFETCH_AGE if first else None
+        return inputs
 
-    def told(self, info: EngineInfo) -> list[Input]:
+    def on_info(self, info: EngineInfo) -> list[Input]:
         """Returns the inputs that follow from an engine's info. Raises ``WrongEngine`` if it is not the intended
         engine."""
-        if self._meant and info.swarm.node_id != self._meant:
-            raise self._wrong(info)
+        if self._expected_node_id and info.swarm.node_id != self._expected_node_id:
+            raise self._wrong_engine_error(info)
         # The answer is a little old, so this places the engine's present too early rather than too late: an event may
         # be applied twice, which does no harm, but is never skipped.
         self._set_offset(info.system_time - self._clock.time() if info.system_time else 0.0)
-        doubted = self.doubted(info)
-        self.problem = STOPPING if doubted else ""
-        if doubted:
+        may_be_stopping = self.may_be_stopping(info)
+        self.problem = STOPPING if may_be_stopping else ""
+        if may_be_stopping:
             self._agenda.manager = False
             again = [Dirty(Kind.ENGINE, "whole")]
             self._agenda.mark(again, self._store.snapshot, self._clock.monotonic())
             return []
         self.node_id = self._agenda.node_id = info.swarm.node_id
-        told: list[Input] = [EngineTold(info, self.engine_time(), self._primary), *self._role(info)]
+        inputs: list[Input] = [EngineInfoReceived(info, self.engine_time(), self._primary), *self._role(info)]
         if info.clock is not None:
-            self._clock_of = better(self._clock_of, info.clock)
-            told.append(ClockMeasured(self._clock_of, self.node_id))
-        return told
+            self._measured_offset = choose_offset(self._measured_offset, info.clock)
+            inputs.append(ClockMeasured(self._measured_offset, self.node_id))
+        return inputs
 
-    def _wrong(self, info: EngineInfo) -> WrongEngine:
+    def _wrong_engine_error(self, info: EngineInfo) -> WrongEngine:
         """Returns the error for another node's engine. Host names may clash, a mapping may be wrong, a machine may run
         two engines: rows of one node must never stand under another's name."""
         nodes = self._store.snapshot.nodes
-        meant = nodes.get(self._meant)
-        name = meant.name if meant is not None else self._meant[:12]
-        found = nodes.get(info.swarm.node_id)
-        if found is not None and meant is not None and found.hostname == meant.hostname:
+        expected = nodes.get(self._expected_node_id)
+        name = expected.name if expected is not None else self._expected_node_id[:12]
+        actual = nodes.get(info.swarm.node_id)
+        if actual is not None and expected is not None and actual.hostname == expected.hostname:
             return WrongEngine(
-                f"This is another node named {name}: {found.id[:12]}, not {self._meant[:12]}.",
+                f"This is another node named {name}: {actual.id[:12]}, not {self._expected_node_id[:12]}.",
                 hint="If the machine has joined anew since, docker node rm takes the old entry away; if two machines"
                 " have one name, set the host of each in the mapping.",
             )
         hint = "Set its host in the mapping."
-        if found is not None:
-            return WrongEngine(f"This is the engine of {found.name}, not of {name}.", hint=hint)
+        if actual is not None:
+            return WrongEngine(f"This is the engine of {actual.name}, not of {name}.", hint=hint)
         if info.swarm.node_id:
             other = info.swarm.node_id[:12]
             return WrongEngine(f"This is node {other} of another swarm, not {name}.", hint=hint)
-        if info.swarm.state in _UNSURE:
-            said, help = _UNSURE[info.swarm.state]
-            return WrongEngine(f"The engine does not know its node yet: it {said}.", hint=help)
-        called = f" {info.name}" if info.name and info.name != name else ""
+        if info.swarm.state in _STATES_WITHOUT_NODE_ID:
+            status, help = _STATES_WITHOUT_NODE_ID[info.swarm.state]
+            return WrongEngine(f"The engine does not know its node yet: it {status}.", hint=help)
+        named = f" {info.name}" if info.name and info.name != name else ""
         return WrongEngine(
-            f"This is an engine{called} that is in no swarm, not {name}'s.",
+            f"This is an engine{named} that is in no swarm, not {name}'s.",
             hint="It may be stopping or starting; of several engines there the mapping can name the socket.",
         )
 
-    def doubted(self, info: EngineInfo) -> bool:
+    def may_be_stopping(self, info: EngineInfo) -> bool:
         """Tells whether a known member of the swarm reports that it is none, perhaps only because it is being
         stopped."""
         known = self._store.snapshot.engine
@@ -142,9 +144,9 @@ class EngineStatus:
         now = self._clock.monotonic()
         if self._left_since is None:
             self._left_since = now
-        return now - self._left_since < _BELIEVED_AFTER
+        return now - self._left_since < _LEAVE_GRACE
 
-    def stays(self) -> None:
+    def confirm_running(self) -> None:
         """Believes its reports from now on, since it takes new connections."""
         self._left_since = float("-inf")
 
@@ -157,10 +159,10 @@ class EngineStatus:
         if not self._primary:
             return []
         if manager and membership.error:
-            self._agenda.trouble = True
-            return [ManagerTrouble(plain_error(membership.error))]
+            self._agenda.swarm_unavailable = True
+            return [ManagerProblem(plain_error(membership.error))]
         if manager:
             # The error's absence is not yet an answer: while in trouble, the open question decides.
-            return [] if self._agenda.trouble else [ManagerTrouble("")]
-        self._agenda.trouble = False
-        return [ManagerTrouble(why_no_manager(info))]
+            return [] if self._agenda.swarm_unavailable else [ManagerProblem("")]
+        self._agenda.swarm_unavailable = False
+        return [ManagerProblem(why_no_manager(info))]

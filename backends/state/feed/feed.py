@@ -13,12 +13,12 @@ from backends.api import Budget, Engine, Interest
 from backends.errors import BackendError, BadAddress, PermissionRefused, TimedOut, Unreachable, Unsupported, WrongEngine
 from backends.model import Kind, Link, LinkState
 from backends.state.feed.agenda import Agenda
-from backends.state.feed.asking import Asker
-from backends.state.feed.asks import Ask
-from backends.state.feed.clock import Alarm, Clock
+from backends.state.feed.clock import Clock, WakeableTimer
 from backends.state.feed.engine_status import EngineStatus
-from backends.state.feed.listening import Listener
-from backends.state.feed.presence import Presence, gone
+from backends.state.feed.fetcher import Fetcher
+from backends.state.feed.listening import EventListener
+from backends.state.feed.queries import EngineQuery
+from backends.state.feed.watchdog import EngineWatchdog, unresponsive_error
 from backends.state.fold.inputs import LinkChanged, StreamMark
 from backends.state.store import Store
 from backends.state.wording import duration
@@ -26,11 +26,11 @@ from backends.state.wording import duration
 _log = logging.getLogger(__name__)
 
 #: Seconds until the next attempt after a loss: doubled each time between the two, plus a random part.
-FIRST_WAIT, LONGEST_WAIT, JITTER = 0.5, 4.0, 0.2
+FIRST_WAIT, MAX_WAIT, JITTER = 0.5, 4.0, 0.2
 #: Seconds until the next attempt where the user may not use the engine: only an administrator changes that.
 DENIED_WAIT = 10.0
 #: Maximum seconds for closing.
-CLOSE_LIMIT = 2.0
+CLOSE_TIMEOUT = 2.0
 
 
 class Feed:
@@ -45,38 +45,40 @@ class Feed:
         clock: Clock,
         primary: bool = True,
         node_id: str = "",
-        chance: Callable[[], float] = random.random,
-        crowd: Callable[[], int] = lambda: 1,
+        rand: Callable[[], float] = random.random,
+        engine_count: Callable[[], int] = lambda: 1,
     ) -> None:
         """``node_id`` is the node of an engine that is not the primary one; ``chance`` gives [0, 1); ``crowd`` counts
         the engines that are followed."""
         self.engine = engine
-        self._store, self._clock, self._chance = store, clock, chance
+        self._store, self._clock, self._rand = store, clock, rand
         self._node_id = "" if primary else node_id
         self._primary = primary
-        self.agenda = Agenda(primary=primary, crowd=crowd)
-        self._alarm = Alarm(clock)
-        self._retry = Alarm(clock)
-        self._status = EngineStatus(store, self.agenda, clock, primary=primary, meant=self._node_id)
-        self._asker = Asker(engine, store, self.agenda, clock, self._status)
-        self._listener = Listener(engine, store, self.agenda, clock, self._status, self._alarm.ring, self._tell_trouble)
-        self._presence = Presence(
-            engine, clock, self._status, self._asker, self._tell_trouble, lambda: self.agenda.aside
+        self.agenda = Agenda(primary=primary, engine_count=engine_count)
+        self._timer = WakeableTimer(clock)
+        self._retry = WakeableTimer(clock)
+        self._status = EngineStatus(store, self.agenda, clock, primary=primary, expected_node_id=self._node_id)
+        self._fetcher = Fetcher(engine, store, self.agenda, clock, self._status)
+        self._listener = EventListener(
+            engine, store, self.agenda, clock, self._status, self._timer.wake, self._publish_problem
+        )
+        self._watchdog = EngineWatchdog(
+            engine, clock, self._status, self._fetcher, self._publish_problem, lambda: self.agenda.background_interval
         )
         self._link = Link(endpoint=engine.endpoint, node_id=node_id, since=clock.time())
         self._main: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._lost_at: float | None = None
-        self._answered = False
+        self._has_connected = False
         self._up_since: float | None = None
-        self.wrong: WrongEngine | None = None
+        self.wrong_engine: WrongEngine | None = None
         """Set while another node's engine answers: nobody must be led to it under this node's name."""
 
     # -- from outside -----------------------------------------------------------------------------------
 
     def start(self) -> None:
         """Begins to connect in the background."""
-        self._tell_link(self._link)
+        self._publish_link(self._link)
         if self._main is None:
             self._main = asyncio.create_task(self._run(), name=f"feed {self.engine.endpoint}")
 
@@ -84,16 +86,16 @@ class Feed:
         """Sets what the screen needs now."""
         if interest != self.agenda.interest:
             self.agenda.watch(interest)
-            self._alarm.ring()
+            self._timer.wake()
 
     def retry(self) -> None:
-        self._retry.ring()
+        self._retry.wake()
 
     def refresh(self) -> None:
         """Lists everything on screen anew; retries a lost connection."""
         self.agenda.refresh(self._clock.monotonic())
-        self._alarm.ring()
-        self._retry.ring()
+        self._timer.wake()
+        self._retry.wake()
 
     @property
     def budget(self) -> Budget:
@@ -105,9 +107,9 @@ class Feed:
         for task in tasks:
             task.cancel()
         if tasks:
-            await asyncio.wait(tasks, timeout=CLOSE_LIMIT)
+            await asyncio.wait(tasks, timeout=CLOSE_TIMEOUT)
         try:
-            async with asyncio.timeout(CLOSE_LIMIT):
+            async with asyncio.timeout(CLOSE_TIMEOUT):
                 await self.engine.aclose()
         except Exception:
             _log.warning("closing %s failed", self.engine.endpoint, exc_info=True)
@@ -126,19 +128,17 @@ class Feed:
                 _log.exception("the feed of %s failed", self.engine.endpoint)
                 problem = BackendError(f"Something unexpected happened: {error}", original=repr(error))
             # A session that ends at once is one more failure, not a new loss.
-            lasted = self._up_since is not None and self._clock.monotonic() - self._up_since > LONGEST_WAIT
+            lasted = self._up_since is not None and self._clock.monotonic() - self._up_since > MAX_WAIT
             attempt = 1 if lasted else attempt + 1
-            wait: float | None = min(LONGEST_WAIT, FIRST_WAIT * 2.0 ** min(attempt - 1, 10)) * (
-                1.0 + JITTER * self._chance()
-            )
+            wait: float | None = min(MAX_WAIT, FIRST_WAIT * 2.0 ** min(attempt - 1, 10)) * (1.0 + JITTER * self._rand())
             if isinstance(problem, PermissionRefused):
                 wait = DENIED_WAIT
             elif isinstance(problem, (BadAddress, Unsupported)):
                 wait = None
-            self.wrong = problem if isinstance(problem, WrongEngine) else None
+            self.wrong_engine = problem if isinstance(problem, WrongEngine) else None
             if isinstance(problem, Unreachable) and self.engine.endpoint.startswith("unix://"):
                 self._listener.went_down()
-            self._lost(problem, attempt, wait)
+            self._on_lost(problem, attempt, wait)
             self._retry.clear()
             await self._retry.wait(wait)
 
@@ -147,20 +147,20 @@ class Feed:
         self._up_since = None
         await self.engine.connect()
         info = await self.engine.info()
-        self._asker.begin()
-        self._presence.begin()
-        told = self._status.begin(info, first=not self._answered)
-        self.agenda.asked(Ask(Kind.ENGINE), self._clock.monotonic())
-        self.agenda.answered(Ask(Kind.ENGINE), self._clock.monotonic(), 0, 1)
-        self.wrong = None
-        self._store.apply([*told, *self._back()])
-        self._answered, self._up_since = True, self._clock.monotonic()
+        self._fetcher.reset()
+        self._watchdog.reset()
+        inputs = self._status.start_session(info, first=not self._has_connected)
+        self.agenda.on_sent(EngineQuery(Kind.ENGINE), self._clock.monotonic())
+        self.agenda.on_response(EngineQuery(Kind.ENGINE), self._clock.monotonic(), 0, 1)
+        self.wrong_engine = None
+        self._store.apply([*inputs, *self._on_connected()])
+        self._has_connected, self._up_since = True, self._clock.monotonic()
         broken: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         parts = (
             self._listener.listen(),
             self._listener.deliver(),
-            self._plan(broken),
-            self._presence.watch(),
+            self._dispatch(broken),
+            self._watchdog.watch(),
             self._wait_for(broken),
         )
         running = {self._spawn(part) for part in parts}
@@ -187,47 +187,47 @@ class Feed:
         for task in tasks:
             task.cancel()
         if tasks:
-            await asyncio.wait(tasks, timeout=CLOSE_LIMIT)
+            await asyncio.wait(tasks, timeout=CLOSE_TIMEOUT)
 
     async def _wait_for(self, broken: asyncio.Future[None]) -> None:
         await broken
 
     # -- asking -----------------------------------------------------------------------------------------
 
-    async def _plan(self, broken: asyncio.Future[None]) -> None:
+    async def _dispatch(self, broken: asyncio.Future[None]) -> None:
         """Sends each request when it is due, in a task of its own, so that one that hangs delays no other."""
         while True:
             now = self._clock.monotonic()
-            soonest, asks = self.agenda.next(now, self._store.snapshot)
-            for ask in asks:
-                self.agenda.asked(ask, now)
-                self._spawn(self._ask(ask, broken))
-            if not asks:
-                await self._alarm.wait(None if soonest is None else max(0.0, soonest - now))
+            soonest, due = self.agenda.next(now, self._store.snapshot)
+            for query in due:
+                self.agenda.on_sent(query, now)
+                self._spawn(self._run_query(query, broken))
+            if not due:
+                await self._timer.wait(None if soonest is None else max(0.0, soonest - now))
 
-    async def _ask(self, ask: Ask, broken: asyncio.Future[None]) -> None:
+    async def _run_query(self, query: EngineQuery, broken: asyncio.Future[None]) -> None:
         try:
-            suspicious = await self._asker.ask(ask)
-            if suspicious is not None:
-                if await self._presence.answers():
-                    self._asker.unanswered(ask, suspicious)
+            failure = await self._fetcher.fetch(query)
+            if failure is not None:
+                if await self._watchdog.ping():
+                    self._fetcher.on_unanswered(query, failure)
                 elif not broken.done():
-                    broken.set_exception(gone() if isinstance(suspicious, TimedOut) else suspicious)
-            self._tell_trouble()
+                    broken.set_exception(unresponsive_error() if isinstance(failure, TimedOut) else failure)
+            self._publish_problem()
         except WrongEngine as error:
             if not broken.done():
                 broken.set_exception(error)
         except Exception as error:
-            _log.exception("asking %s for %s failed", self.engine.endpoint, ask)
-            self._asker.problem = f"Something unexpected happened: {error}"
-            self.agenda.failed(ask, self._clock.monotonic())
-            self._tell_trouble()
+            _log.exception("asking %s for %s failed", self.engine.endpoint, query)
+            self._fetcher.problem = f"Something unexpected happened: {error}"
+            self.agenda.on_failure(query, self._clock.monotonic())
+            self._publish_problem()
         finally:
-            self._alarm.ring()
+            self._timer.wake()
 
     # -- how we stand -----------------------------------------------------------------------------------
 
-    def _changed(self, state: LinkState, *, problem: str = "", hint: str = "") -> Link:
+    def _make_link(self, state: LinkState, *, problem: str = "", hint: str = "") -> Link:
         same = state is self._link.state
         return Link(
             endpoint=self.engine.endpoint,
@@ -239,39 +239,39 @@ class Feed:
             hint=hint,
         )
 
-    def _tell_link(self, link: Link) -> None:
+    def _publish_link(self, link: Link) -> None:
         self._link = link
         self._store.apply([LinkChanged(link, self._node_id)])
 
-    def _tell_trouble(self) -> None:
+    def _publish_problem(self) -> None:
         """Reports a question that cannot be answered, although the connection stays."""
-        problem = self._status.problem or self._presence.problem or self._listener.problem or self._asker.problem
+        problem = self._status.problem or self._watchdog.problem or self._listener.problem or self._fetcher.problem
         if self._link.state is LinkState.LIVE and self._link.problem != problem:
-            self._tell_link(self._changed(LinkState.LIVE, problem=problem))
+            self._publish_link(self._make_link(LinkState.LIVE, problem=problem))
 
-    def _back(self) -> list[LinkChanged | StreamMark]:
+    def _on_connected(self) -> list[LinkChanged | StreamMark]:
         now = self._clock.time()
-        told: list[LinkChanged | StreamMark] = []
+        inputs: list[LinkChanged | StreamMark] = []
         if self._lost_at is not None:
             text = f"after {duration(now - self._lost_at)}"
-            told.append(StreamMark(now, False, text, self._node_id))
+            inputs.append(StreamMark(now, False, text, self._node_id))
             self._lost_at = None
-        self._link = self._changed(LinkState.LIVE)
-        told.append(LinkChanged(self._link, self._node_id))
-        return told
+        self._link = self._make_link(LinkState.LIVE)
+        inputs.append(LinkChanged(self._link, self._node_id))
+        return inputs
 
-    def _lost(self, problem: BackendError, attempt: int, wait: float | None) -> None:
+    def _on_lost(self, problem: BackendError, attempt: int, wait: float | None) -> None:
         now = self._clock.time()
         if isinstance(problem, PermissionRefused):
             state = LinkState.DENIED
         else:
-            state = LinkState.STALE if self._answered else LinkState.UNREACHABLE
-        link = self._changed(state, problem=str(problem), hint=problem.hint)
+            state = LinkState.STALE if self._has_connected else LinkState.UNREACHABLE
+        link = self._make_link(state, problem=str(problem), hint=problem.hint)
         link = replace(link, attempt=attempt, next_try=None if wait is None else now + wait)
-        told: list[LinkChanged | StreamMark] = [LinkChanged(link, self._node_id)]
-        if self._answered and self._lost_at is None:
+        inputs: list[LinkChanged | StreamMark] = [LinkChanged(link, self._node_id)]
+        if self._has_connected and self._lost_at is None:
             self._lost_at = self._status.fresh or now
-            told.append(StreamMark(now, True, str(problem), self._node_id))
-            self.agenda.lost()
+            inputs.append(StreamMark(now, True, str(problem), self._node_id))
+            self.agenda.on_disconnected()
         self._link = link
-        self._store.apply(told)
+        self._store.apply(inputs)

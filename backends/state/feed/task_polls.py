@@ -6,19 +6,19 @@ from collections.abc import Iterable, Mapping
 from itertools import chain, islice
 
 from backends.model import Kind, Service, Snapshot
-from backends.state.feed.asks import DEBOUNCE, NEVER, TASKS_HOT, TASKS_SEEN, TASKS_SHORT, TYPICAL, Share
+from backends.state.feed.queries import DEBOUNCE, NEVER, TASKS_HOT, TASKS_SHORT, TASKS_VISIBLE, TYPICAL_SIZE, PollRate
 from backends.state.grouping import Grouping
 
 #: Maximum of services in one request.
-MOST_SERVICES = 50
+MAX_SERVICES = 50
 #: Maximum of services that are followed closely; others are read once.
-MOST_HOT = 100
+MAX_HOT = 100
 #: Number of changed services up to which all are read at once; more are read at a measured pace.
 MANY_SERVICES = 10
 #: Seconds for which a service's tasks are followed closely after a change.
 ROLLOUT = 15.0
 #: Seconds within which polls that fall due are made together.
-_TOGETHER = 0.4
+_COALESCE_WINDOW = 0.4
 
 
 class TaskPolls:
@@ -27,33 +27,33 @@ class TaskPolls:
     def __init__(self) -> None:
         self._read: dict[str, float] = {}
         self._hot: dict[str, float] = {}
-        self._asked_for: dict[str, float] = {}
+        self._dirty: dict[str, float] = {}
         """Services reported by an event, with the time from which they are due."""
         self._newest: dict[str, float] = {}
         """The same services with the time of the newest event."""
-        self._crowd_asked = float("-inf")
+        self._backlog_sent_at = float("-inf")
         self._unchanged: dict[str, int] = {}
         self._size = 0.0
         """Average bytes of one service's tasks."""
 
     @property
-    def crowded(self) -> bool:
+    def backlogged(self) -> bool:
         """True while more services have changed than are read at once."""
-        return len(self._asked_for) > MANY_SERVICES
+        return len(self._dirty) > MANY_SERVICES
 
-    def happened(self, services: Iterable[str], now: float) -> None:
+    def mark_dirty(self, services: Iterable[str], now: float) -> None:
         """Notes a change of these services: their tasks are read soon, and often for a while."""
         for id in services:
-            if len(self._hot) < MOST_HOT or id in self._hot:
+            if len(self._hot) < MAX_HOT or id in self._hot:
                 self._hot[id] = now + ROLLOUT
             self._unchanged.pop(id, None)
-            self._asked_for.setdefault(id, now + DEBOUNCE)
+            self._dirty.setdefault(id, now + DEBOUNCE)
             self._newest[id] = now
 
-    def pace(self, services: int, share: Share = TASKS_SEEN) -> float:
+    def pace(self, services: int, rate: PollRate = TASKS_VISIBLE) -> float:
         """Returns the seconds between two reads of the tasks of so many services on screen."""
-        size = (self._size or 5.0 * TYPICAL[Kind.TASK]) * min(services, MOST_SERVICES)
-        return share.interval(int(size))
+        size = (self._size or 5.0 * TYPICAL_SIZE[Kind.TASK]) * min(services, MAX_SERVICES)
+        return rate.interval(int(size))
 
     def due(
         self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
@@ -65,53 +65,55 @@ class TaskPolls:
         services = snapshot.services
         on_screen, seen = seen, seen & services.keys() - self._hot.keys()
         # Of hundreds, a few at a time and each in its turn: large answers keep keys waiting.
-        in_turns = flooded or len(self._asked_for) > MOST_HOT
+        in_turns = flooded or len(self._dirty) > MAX_HOT
         hot = on_screen & self._hot.keys() if in_turns else self._hot.keys()
         all_short = _SHORT.ids(services, "")
         short = set(all_short) - seen - hot
         when: dict[str, float] = {}
-        for share, members in ((TASKS_HOT, hot), (TASKS_SEEN, seen), (TASKS_SHORT, short)):
-            pace, read = self.pace(len(members), share), self._read
+        for rate, members in ((TASKS_HOT, hot), (TASKS_VISIBLE, seen), (TASKS_SHORT, short)):
+            pace, read = self.pace(len(members), rate), self._read
             if members is not short:
-                step = min(share.longest, pace)
+                step = min(rate.longest, pace)
                 when.update({id: read.get(id, NEVER) + step for id in members})
                 continue
             for id in members:
                 # Services that are short for long without any change are polled less and less.
-                patience = 1 + self._unchanged.get(id, 0) // 4
-                when[id] = read.get(id, NEVER) + min(share.longest, pace * patience)
+                backoff = 1 + self._unchanged.get(id, 0) // 4
+                when[id] = read.get(id, NEVER) + min(rate.longest, pace * backoff)
         # A few changed services are read at once; many that change all the time, at the pace of a rollout, and
         # those short of replicas first.
-        if self.crowded:
-            most = MANY_SERVICES if in_turns else min(MOST_SERVICES, len(self._asked_for))
-            hold = self._crowd_asked + self.pace(most, TASKS_HOT)
-            when = {id: at for id, at in when.items() if id not in self._asked_for}
-            waiting = self._asked_for
+        if self.backlogged:
+            batch_size = MANY_SERVICES if in_turns else min(MAX_SERVICES, len(self._dirty))
+            hold = self._backlog_sent_at + self.pace(batch_size, TASKS_HOT)
+            when = {id: at for id, at in when.items() if id not in self._dirty}
+            waiting = self._dirty
             others = () if flooded else (id for id in waiting if id in services and id not in all_short)
-            if turn := list(islice(chain(filter(all_short.__contains__, waiting) if all_short else (), others), most)):
+            if turn := list(
+                islice(chain(filter(all_short.__contains__, waiting) if all_short else (), others), batch_size)
+            ):
                 when.update(dict.fromkeys(turn, max(hold, min(waiting[id] for id in turn))))
-            when.update({id: self._asked_for[id] for id in on_screen & self._asked_for.keys()})
+            when.update({id: self._dirty[id] for id in on_screen & self._dirty.keys()})
         else:
-            when.update(self._asked_for)
+            when.update(self._dirty)
         # A removed service would fail the request for all others; a new one is listed in a moment.
         when = {id: at for id, at in when.items() if id in services}
         if not when:
             return None, ()
         first = min(when.values())
-        limit = max(first, now) + _TOGETHER
+        limit = max(first, now) + _COALESCE_WINDOW
         soon = sorted([(at, id) for id, at in when.items() if at <= limit])
-        return first, tuple(id for _, id in soon[:MOST_SERVICES])
+        return first, tuple(id for _, id in soon[:MAX_SERVICES])
 
-    def asked(self, services: Iterable[str], now: float) -> None:
+    def on_sent(self, services: Iterable[str], now: float) -> None:
         """Notes that a request for their tasks is under way."""
         services = tuple(services)
-        if self.crowded and not self._asked_for.keys().isdisjoint(services):
-            self._crowd_asked = now
+        if self.backlogged and not self._dirty.keys().isdisjoint(services):
+            self._backlog_sent_at = now
         for id in services:
             self._read[id] = now
         self._settle(services, now)
 
-    def answered(self, services: tuple[str, ...], size: int, changed: frozenset[str], now: float) -> None:
+    def on_response(self, services: tuple[str, ...], size: int, changed: frozenset[str], now: float) -> None:
         """Notes the answer; ``changed`` are the services whose tasks differ from before."""
         if services:
             self._size = size / len(services)
@@ -127,36 +129,36 @@ class TaskPolls:
         """Notes an answer with all tasks that was requested at ``now``."""
         for id in snapshot.services:
             self._read[id] = now
-        self._settle(tuple(self._asked_for), now)
+        self._settle(tuple(self._dirty), now)
 
-    def _settle(self, services: Iterable[str], asked: float) -> None:
+    def _settle(self, services: Iterable[str], sent_at: float) -> None:
         """Drops reports older than the question; newer ones, or those of a moment before, may be missing in the
         answer."""
         for id in services:
             newest = self._newest.pop(id, NEVER)
-            if newest > asked - DEBOUNCE / 5:
-                self._newest[id], self._asked_for[id] = newest, newest + DEBOUNCE
+            if newest > sent_at - DEBOUNCE / 5:
+                self._newest[id], self._dirty[id] = newest, newest + DEBOUNCE
             else:
-                self._asked_for.pop(id, None)
+                self._dirty.pop(id, None)
 
     def forget(self, known: Mapping[str, Service]) -> None:
         """Forgets services that were removed."""
-        for store in (self._asked_for, self._newest, self._read, self._unchanged):
-            told = store is self._asked_for or store is self._newest
-            for id in [i for i in store if i not in known and (told or i not in self._hot)]:
+        for store in (self._dirty, self._newest, self._read, self._unchanged):
+            from_events = store is self._dirty or store is self._newest
+            for id in [i for i in store if i not in known and (from_events or i not in self._hot)]:
                 del store[id]
 
-    def again(self) -> None:
+    def reset(self) -> None:
         """Makes every service due, since the connection was lost meanwhile."""
         self._read.clear()
 
 
-def _short(service: Service) -> bool:
+def _is_short_of_replicas(service: Service) -> bool:
     if service.is_job:
-        wanted = service.replicas if service.replicas is not None else service.desired
-        return service.has_counts and service.completed < wanted
-    wanted = service.replicas if service.replicas is not None else service.desired
-    return service.has_counts and service.running < wanted
+        desired = service.replicas if service.replicas is not None else service.desired
+        return service.has_counts and service.completed < desired
+    desired = service.replicas if service.replicas is not None else service.desired
+    return service.has_counts and service.running < desired
 
 
-_SHORT: Grouping[Service] = Grouping(lambda one: ("",) if _short(one) else (), id)  # in any order
+_SHORT: Grouping[Service] = Grouping(lambda one: ("",) if _is_short_of_replicas(one) else (), id)  # in any order

@@ -40,13 +40,13 @@ def stacks_of(
     parts: dict[str, tuple[list[str], list[str], list[str], list[str]]] = {}
     created: dict[str, float] = {}
     kinds: tuple[Iterable[Service | Network | Config | Secret], ...] = (services, networks, configs, secrets)
-    for place, things in enumerate(kinds):
-        for thing in things:
-            if not (name := thing.stack):
+    for position, objects in enumerate(kinds):
+        for item in objects:
+            if not (name := item.stack):
                 continue
-            parts.setdefault(name, ([], [], [], []))[place].append(thing.id)
-            if place == 0 and thing.created is not None:
-                created[name] = min(thing.created, created.get(name, thing.created))
+            parts.setdefault(name, ([], [], [], []))[position].append(item.id)
+            if position == 0 and item.created is not None:
+                created[name] = min(item.created, created.get(name, item.created))
     return {
         name: Stack(
             name=name,
@@ -77,7 +77,7 @@ FIELDS = {
 }
 _STACKED = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET})
 #: Seconds after which nothing is kept of an object that is gone: no answer is under way for so long.
-FORGOTTEN = 600.0
+TOMBSTONE_TTL = 600.0
 #: ``Snapshot.as_of`` is searched for such objects whenever it has grown by so many.
 _SWEEP = 1024
 #: The builtin ``id`` stands for any order.
@@ -153,7 +153,7 @@ class SnapshotDraft:
     def tasks(self) -> Mapping[str, Task]:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
-    def told(self, key: Key) -> float | None:
+    def reported_at(self, key: Key) -> float | None:
         """Returns the time at which an object was last reported individually; see ``Snapshot.as_of``."""
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
@@ -166,16 +166,16 @@ class SnapshotDraft:
     def ahead(self, node_id: str) -> float:
         """Returns the seconds by which a node's clock is ahead of ours, as far as known."""
         clock = cast("Mapping[str, ClockOffset]", self.field("clocks")).get(node_id)
-        return clock.counted if clock is not None else 0.0
+        return clock.significant if clock is not None else 0.0
 
     # -- changing ---------------------------------------------------------------------------------------
 
     def map(self, name: str) -> dict[Any, Any]:
         """Returns a map of the snapshot, to be changed."""
-        found = self._maps.get(name)
-        if found is None:
-            found = self._maps[name] = self._fields[name] = writable(getattr(self.base, name))
-        return found
+        mapping = self._maps.get(name)
+        if mapping is None:
+            mapping = self._maps[name] = self._fields[name] = writable(getattr(self.base, name))
+        return mapping
 
     def set(self, name: str, value: object) -> None:
         """Replaces a field that is no map."""
@@ -196,14 +196,14 @@ class SnapshotDraft:
 
     def fill(self, kind: Kind, items: Sequence[Value]) -> None:
         """Stores objects of a kind that had none."""
-        found: dict[str, Value] = {item.id: item for item in items}  # type: ignore[attr-defined]
-        self.map(FIELDS[kind]).update(found)
-        self._written[kind].update(found)
+        by_id: dict[str, Value] = {item.id: item for item in items}  # type: ignore[attr-defined]
+        self.map(FIELDS[kind]).update(by_id)
+        self._written[kind].update(by_id)
         # As ``Key(kind, id)``, in a third of its time.
-        self._keys.update(map(tuple.__new__, repeat(Key), zip(repeat(kind), found)))
-        if found:
+        self._keys.update(map(tuple.__new__, repeat(Key), zip(repeat(kind), by_id)))
+        if by_id:
             self._kinds.add(kind)
-        if kind in _STACKED and any(_stack_of(item)[0] for item in found.values()):
+        if kind in _STACKED and any(_stack_of(item)[0] for item in by_id.values()):
             self._restack = True
 
     def drop(self, kind: Kind, id: str) -> None:
@@ -217,13 +217,15 @@ class SnapshotDraft:
 
     def mark(self, key: Key, at: float) -> None:
         """Remembers that ``key`` was reported individually at that time."""
-        known = self.told(key)
-        if known is None or known < at:
+        previous = self.reported_at(key)
+        if previous is None or previous < at:
             as_of = self.map("as_of")
             as_of[key] = at
             # A whole listing clears them away, too, but a kind that is not on screen has none.
-            if known is None and len(as_of) % _SWEEP == 0:
-                for old in [k for k, told in as_of.items() if told < at - FORGOTTEN and self.get(*k) is None]:
+            if previous is None and len(as_of) % _SWEEP == 0:
+                for old in [
+                    k for k, reported in as_of.items() if reported < at - TOMBSTONE_TTL and self.get(*k) is None
+                ]:
                     del as_of[old]
 
     def changed(self, key: Key) -> None:
@@ -234,7 +236,7 @@ class SnapshotDraft:
         """Notes that a kind was listed for the first time, even if there is none of it."""
         self._kinds.add(kind)
 
-    def linked(self) -> None:
+    def link_changed(self) -> None:
         """Notes a change of a link, the engine's info or the manager's trouble."""
         self._links = True
 
@@ -248,8 +250,8 @@ class SnapshotDraft:
     def snapshot(self) -> Snapshot:
         """Returns the changed snapshot; the very same one where nothing changed."""
         if self._restack:
-            self._stack()
-        fields: dict[str, Any] = {name: MappingProxyType(found) for name, found in self._maps.items()}
+            self._rebuild_stacks()
+        fields: dict[str, Any] = {name: MappingProxyType(mapping) for name, mapping in self._maps.items()}
         fields |= self._values
         if not fields.keys() - {"taken"}:
             return self.base
@@ -262,7 +264,7 @@ class SnapshotDraft:
         """Returns the differences. Call after ``snapshot``."""
         return Changes(frozenset(self._keys), frozenset(self._kinds), self._links, len(self.events))
 
-    def _stack(self) -> None:
+    def _rebuild_stacks(self) -> None:
         new = stacks_of(
             self.services.values(),
             self.networks.values(),

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from backends.model import Attachment, Container, Event, EventSource, Key, Kind
 from backends.state.describe import base_action, describe
 from backends.state.event_times import leader_of, stamped_by
-from backends.state.fold.draft import FORGOTTEN, SnapshotDraft
+from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import Dirty
 
 
@@ -20,13 +20,13 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
     draft.replaying = replay
     leader = leader_of(draft.nodes) if draft.field("clocks") else ""
     offsets = set(map(draft.ahead, {leader, *[event.node_id for event in events]}))
-    alike = offsets.pop() if len(offsets) == 1 else None
+    common_offset = offsets.pop() if len(offsets) == 1 else None
     engine, add = EventSource.ENGINE, draft.events.append
     for event in events:
         if event.source is not engine:
             add(event)
             continue
-        ahead = draft.ahead(stamped_by(event, leader)) if alike is None else alike
+        ahead = draft.ahead(stamped_by(event, leader)) if common_offset is None else common_offset
         add(describe(event, draft, ahead))
         # Most events are those of health checks, which change nothing.
         if not event.action.startswith("exec_") and (fold := _FOLD.get(event.type)) is not None:
@@ -35,7 +35,7 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
         draft.dirty = before
 
 
-def _gone(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
+def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
     """Removes an object of a kind whose IDs are never reused. Remembers the removal, so that a listing that was under
     way does not bring the object back."""
     if draft.get(kind, id) is None:
@@ -47,13 +47,13 @@ def _gone(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
     draft.touch(event.time)
 
 
-def _old(draft: SnapshotDraft, event: Event, key: Key) -> bool:
+def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
     """Tells whether the known state of a local object is newer than the event."""
     base = draft.listed(key.kind, event.node_id)
     if base is not None and event.time <= base:
         return True
-    told = draft.told(key)
-    return told is not None and event.time < told
+    reported = draft.reported_at(key)
+    return reported is not None and event.time < reported
 
 
 # -- containers -----------------------------------------------------------------------------------------
@@ -91,7 +91,7 @@ def _unpaused(c: Container, e: Event) -> Container:
     return c if c.state == "running" else replace(c, state="running", status="")
 
 
-def _checked(c: Container, e: Event) -> Container:
+def _health_changed(c: Container, e: Event) -> Container:
     health = e.action.partition(":")[2].strip()
     return c if c.health == health or c.state != "running" else replace(c, health=health, status="")
 
@@ -108,7 +108,7 @@ _STATES: dict[str, Callable[[Container, Event], Container]] = {
     "stop": _stopped,
     "pause": _paused,
     "unpause": _unpaused,
-    "health_status": _checked,
+    "health_status": _health_changed,
     "rename": _renamed,
 }
 
@@ -116,12 +116,12 @@ _STATES: dict[str, Callable[[Container, Event], Container]] = {
 def _container(draft: SnapshotDraft, event: Event) -> None:
     action = base_action(event)
     if action == "destroy":
-        _gone(draft, event, Kind.CONTAINER, event.id)
+        _remove(draft, event, Kind.CONTAINER, event.id)
         return
     if action == "oom":
         id = event.attributes.get("com.docker.swarm.service.id") or event.id
         killed = draft.map("killed")
-        for old in [i for i, at in killed.items() if at < event.time - FORGOTTEN]:
+        for old in [i for i, at in killed.items() if at < event.time - TOMBSTONE_TTL]:
             if old not in draft.services and old not in draft.containers:
                 del killed[old]
         killed[id] = event.time
@@ -133,19 +133,19 @@ def _container(draft: SnapshotDraft, event: Event) -> None:
     if change is None and action != "create":
         return
     key = Key(Kind.CONTAINER, event.id)
-    if _old(draft, event, key):
+    if _is_outdated(draft, event, key):
         return
-    known = draft.containers.get(event.id)
-    if known is None:
-        if draft.told(key) is None:
+    container = draft.containers.get(event.id)
+    if container is None:
+        if draft.reported_at(key) is None:
             draft.dirty.add(Dirty(Kind.CONTAINER, "id", event.id, event.node_id))
         return
     if change is None:
         return
-    draft.put(Kind.CONTAINER, event.id, change(known, event))
+    draft.put(Kind.CONTAINER, event.id, change(container, event))
     draft.mark(key, event.time)
     draft.touch(event.time)
-    if action == "start" and any(_lacks_address(a) for a in known.networks):
+    if action == "start" and any(_lacks_address(a) for a in container.networks):
         # A container gets its addresses between "connect" and "start", and no event reports them.
         draft.dirty.add(Dirty(Kind.CONTAINER, "id", event.id, event.node_id))
 
@@ -162,7 +162,7 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
     if action == "destroy" and _left_node(draft, event):
         return
     if action in ("destroy", "remove"):
-        _gone(draft, event, Kind.NETWORK, event.id)
+        _remove(draft, event, Kind.NETWORK, event.id)
     elif action in ("create", "update"):
         draft.dirty.add(Dirty(Kind.NETWORK, "id", event.id, event.node_id))
     elif action in ("connect", "disconnect"):
@@ -177,27 +177,27 @@ def _left_node(draft: SnapshotDraft, event: Event) -> bool:
     if network is None or not network.is_swarm or event.scope != "local":
         return False
     # At the start, past events may arrive between the listings of networks and of nodes.
-    return sees_swarm or _old(draft, event, network.key)
+    return sees_swarm or _is_outdated(draft, event, network.key)
 
 
 def _attachment(draft: SnapshotDraft, event: Event, joined: bool) -> None:
     id = event.attributes.get("container", "")
     key = Key(Kind.CONTAINER, id)
     network = draft.networks.get(event.id)
-    if network is None and joined and draft.told(Key(Kind.NETWORK, event.id)) is None:
+    if network is None and joined and draft.reported_at(Key(Kind.NETWORK, event.id)) is None:
         draft.dirty.add(Dirty(Kind.NETWORK, "id", event.id, event.node_id))
-    if not id or _old(draft, event, key):
+    if not id or _is_outdated(draft, event, key):
         return
     container = draft.containers.get(id)
     if joined:
         # The event has neither address nor MAC: they are requested.
-        if container is not None or draft.told(key) is None:
+        if container is not None or draft.reported_at(key) is None:
             draft.dirty.add(Dirty(Kind.CONTAINER, "id", id, event.node_id))
         if network is not None and network.inspected:
             draft.dirty.add(Dirty(Kind.NETWORK, "endpoints", event.id, event.node_id))
         return
     if container is not None:
-        left = tuple(a for a in container.networks if not _is(a.network_id, a.network, event))
+        left = tuple(a for a in container.networks if not _is_event_network(a.network_id, a.network, event))
         if len(left) != len(container.networks):
             draft.put(Kind.CONTAINER, id, replace(container, networks=left))
             draft.mark(key, event.time)
@@ -209,7 +209,7 @@ def _attachment(draft: SnapshotDraft, event: Event, joined: bool) -> None:
         draft.touch(event.time)
 
 
-def _is(network_id: str, name: str, event: Event) -> bool:
+def _is_event_network(network_id: str, name: str, event: Event) -> bool:
     return network_id == event.id if network_id else name == event.name
 
 
@@ -219,7 +219,7 @@ def _volume(draft: SnapshotDraft, event: Event) -> None:
         return
     id = f"{event.node_id}/{event.id}"
     key = Key(Kind.VOLUME, id)
-    if _old(draft, event, key):
+    if _is_outdated(draft, event, key):
         return
     if action == "create":
         # A removed volume's name may be used again.
@@ -235,7 +235,7 @@ def _image(draft: SnapshotDraft, event: Event) -> None:
     if action in ("push", "save", "mount", "unmount"):
         return
     if action == "delete":
-        _gone(draft, event, Kind.IMAGE, f"{event.node_id}/{event.id}")
+        _remove(draft, event, Kind.IMAGE, f"{event.node_id}/{event.id}")
         return
     base = draft.listed(Kind.IMAGE, event.node_id)
     if base is None or event.time > base:
@@ -250,21 +250,21 @@ def _image(draft: SnapshotDraft, event: Event) -> None:
 def _service(draft: SnapshotDraft, event: Event) -> None:
     draft.dirty.add(Dirty(Kind.TASK, "service", event.id, event.node_id))
     if base_action(event) == "remove":
-        _gone(draft, event, Kind.SERVICE, event.id)
+        _remove(draft, event, Kind.SERVICE, event.id)
     else:
-        _scaled(draft, event)
+        _apply_replicas(draft, event)
         draft.dirty.add(Dirty(Kind.SERVICE, "id", event.id, event.node_id))
 
 
-def _scaled(draft: SnapshotDraft, event: Event) -> None:
+def _apply_replicas(draft: SnapshotDraft, event: Event) -> None:
     """Applies the new number of replicas before the listing that reports the rest. Ignores a replay, since later
     listings are newer."""
-    wanted = event.attributes.get("replicas.new", "")
+    replicas = event.attributes.get("replicas.new", "")
     service = draft.services.get(event.id)
-    if draft.replaying or service is None or service.replicas is None or not wanted.isdigit():
+    if draft.replaying or service is None or service.replicas is None or not replicas.isdigit():
         return
-    if service.replicas != int(wanted):
-        draft.put(Kind.SERVICE, event.id, replace(service, replicas=int(wanted), desired=int(wanted)))
+    if service.replicas != int(replicas):
+        draft.put(Kind.SERVICE, event.id, replace(service, replicas=int(replicas), desired=int(replicas)))
 
 
 def _node(draft: SnapshotDraft, event: Event) -> None:
@@ -277,7 +277,7 @@ def _node(draft: SnapshotDraft, event: Event) -> None:
     if action != "update" or any(f"{name}.new" in attributes for name in ("state", "availability")):
         draft.dirty.add(Dirty(Kind.TASK, "node", event.id, event.node_id))
     if action == "remove":
-        _gone(draft, event, Kind.NODE, event.id)
+        _remove(draft, event, Kind.NODE, event.id)
     else:
         draft.dirty.add(Dirty(Kind.NODE, "id", event.id, event.node_id))
 
@@ -285,7 +285,7 @@ def _node(draft: SnapshotDraft, event: Event) -> None:
 def _secret(draft: SnapshotDraft, event: Event) -> None:
     kind = Kind.SECRET if event.type == "secret" else Kind.CONFIG
     if base_action(event) == "remove":
-        _gone(draft, event, kind, event.id)
+        _remove(draft, event, kind, event.id)
     else:
         draft.dirty.add(Dirty(kind, "id", event.id, event.node_id))
 

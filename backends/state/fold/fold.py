@@ -18,22 +18,22 @@ from backends.state.fold.inputs import (
     ClockMeasured,
     Dirty,
     EngineEvents,
-    EngineTold,
+    EngineInfoReceived,
     Gap,
     Input,
-    Inspected,
     LinkChanged,
     Listing,
-    ManagerTrouble,
+    ManagerProblem,
+    NetworkInspected,
     NodeLeft,
     StreamMark,
-    SwarmTold,
+    SwarmReceived,
 )
 from backends.state.fold.listings import fold_listing
 from backends.state.wording import duration
 
 
-class Folded(Struct, frozen=True):
+class FoldResult(Struct, frozen=True):
     """Result of a batch of inputs."""
 
     snapshot: Snapshot
@@ -45,77 +45,77 @@ class Folded(Struct, frozen=True):
     """Objects that must be requested again."""
 
 
-def fold(snapshot: Snapshot, inputs: Sequence[Input]) -> Folded:
+def fold(snapshot: Snapshot, inputs: Sequence[Input]) -> FoldResult:
     """Applies inputs in order. Never changes its arguments; folding one by one gives the same result."""
     draft = SnapshotDraft(snapshot)
-    for one in inputs:
-        _fold(draft, one)
+    for item in inputs:
+        _fold(draft, item)
     result = draft.snapshot()
-    return Folded(result, draft.changes(), tuple(draft.events), frozenset(draft.dirty))
+    return FoldResult(result, draft.changes(), tuple(draft.events), frozenset(draft.dirty))
 
 
-def _fold(draft: SnapshotDraft, one: Input) -> None:
-    match one:
+def _fold(draft: SnapshotDraft, item: Input) -> None:
+    match item:
         case EngineEvents():
-            fold_events(draft, one.events, replay=one.replay)
+            fold_events(draft, item.events, replay=item.replay)
         case Listing():
-            fold_listing(draft, one)
-        case EngineTold():
-            _engine(draft, one)
-        case SwarmTold():
-            if draft.field("swarm") != one.swarm:
-                draft.set("swarm", one.swarm)
-                draft.changed(one.swarm.key)
-            draft.touch(one.at)
-        case Inspected():
-            _inspected(draft, one)
+            fold_listing(draft, item)
+        case EngineInfoReceived():
+            _engine(draft, item)
+        case SwarmReceived():
+            if draft.field("swarm") != item.swarm:
+                draft.set("swarm", item.swarm)
+                draft.changed(item.swarm.key)
+            draft.touch(item.at)
+        case NetworkInspected():
+            _inspected(draft, item)
         case LinkChanged():
-            _link(draft, one)
-        case ManagerTrouble():
-            if draft.field("manager_problem") != one.text:
-                draft.set("manager_problem", one.text)
-                draft.linked()
+            _link(draft, item)
+        case ManagerProblem():
+            if draft.field("manager_problem") != item.text:
+                draft.set("manager_problem", item.text)
+                draft.link_changed()
         case ClockChanged():
-            _clock(draft, one)
+            _clock(draft, item)
         case ClockMeasured():
-            _measured(draft, one)
+            _clock_measured(draft, item)
         case NodeLeft():
-            _forget_node(draft, one.node_id)
+            _forget_node(draft, item.node_id)
         case StreamMark():
-            draft.events.append(_mark(one))
+            draft.events.append(_mark(item))
         case Gap():
-            draft.events.append(replace(_gap(one), ahead=draft.ahead(one.node_id)))
+            draft.events.append(replace(_gap(item), ahead=draft.ahead(item.node_id)))
         case _:
-            assert_never(one)
+            assert_never(item)
 
 
-def _link(draft: SnapshotDraft, one: LinkChanged) -> None:
-    if not one.node_id:
-        if draft.field("link") != one.link:
-            draft.set("link", one.link)
-            draft.linked()
-    elif draft.field("links").get(one.node_id) != one.link:
-        draft.map("links")[one.node_id] = one.link
-        draft.linked()
+def _link(draft: SnapshotDraft, change: LinkChanged) -> None:
+    if not change.node_id:
+        if draft.field("link") != change.link:
+            draft.set("link", change.link)
+            draft.link_changed()
+    elif draft.field("links").get(change.node_id) != change.link:
+        draft.map("links")[change.node_id] = change.link
+        draft.link_changed()
 
 
-def _engine(draft: SnapshotDraft, one: EngineTold) -> None:
-    draft.touch(one.at)
-    info = one.info
-    if not one.primary:
+def _engine(draft: SnapshotDraft, received: EngineInfoReceived) -> None:
+    draft.touch(received.at)
+    info = received.info
+    if not received.primary:
         known: EngineInfo | None = draft.field("engines").get(info.swarm.node_id)
-        if known is None or not _same_but_clock(known, info):
+        if known is None or not _same_except_clock(known, info):
             draft.map("engines")[info.swarm.node_id] = info
             draft.changed(info.key)
-            draft.linked()
+            draft.link_changed()
         return
     known = draft.field("engine")
     # The clock always differs, and is not worth a new snapshot.
-    if known is not None and _same_but_clock(known, info):
+    if known is not None and _same_except_clock(known, info):
         return
     draft.set("engine", info)
     draft.changed(info.key)
-    draft.linked()
+    draft.link_changed()
     if known is None:
         return
     if known.swarm.node_id != info.swarm.node_id:
@@ -127,7 +127,7 @@ def _engine(draft: SnapshotDraft, one: EngineTold) -> None:
         _forget_swarm(draft)
 
 
-def _same_but_clock(known: EngineInfo, info: EngineInfo) -> bool:
+def _same_except_clock(known: EngineInfo, info: EngineInfo) -> bool:
     return replace(known, system_time=info.system_time, clock=info.clock) == info
 
 
@@ -155,7 +155,7 @@ def _forget_node(draft: SnapshotDraft, node_id: str) -> None:
     for name in ("links", "engines", "clocks"):
         if node_id in draft.field(name):
             del draft.map(name)[node_id]
-            draft.linked()
+            draft.link_changed()
 
 
 def _forget_swarm(draft: SnapshotDraft) -> None:
@@ -176,69 +176,69 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
         draft.changed(swarm.key)
 
 
-def _clock(draft: SnapshotDraft, one: ClockChanged) -> None:
+def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
     """Limits known times to the present after the clock was set back."""
-    names = ("listed_on", "as_of", "listed", "tasks_of") if one.primary else ("listed_on", "as_of")
+    names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
-        late = [key for key, at in draft.field(name).items() if at > one.at]
+        late = [key for key, at in draft.field(name).items() if at > change.at]
         if name == "listed_on":
-            late = [key for key in late if key[1] == one.node_id]
+            late = [key for key in late if key[1] == change.node_id]
         for key in late:
-            draft.map(name)[key] = one.at
+            draft.map(name)[key] = change.at
 
 
-def _measured(draft: SnapshotDraft, one: ClockMeasured) -> None:
-    old: ClockOffset | None = draft.field("clocks").get(one.node_id)
-    if old == one.clock:
+def _clock_measured(draft: SnapshotDraft, measurement: ClockMeasured) -> None:
+    old: ClockOffset | None = draft.field("clocks").get(measurement.node_id)
+    if old == measurement.clock:
         return
-    draft.map("clocks")[one.node_id] = one.clock
+    draft.map("clocks")[measurement.node_id] = measurement.clock
     # Users see the offset in whole seconds.
-    if abs((old.counted if old is not None else 0.0) - one.clock.counted) >= 1.0:
-        draft.linked()
+    if abs((old.significant if old is not None else 0.0) - measurement.clock.significant) >= 1.0:
+        draft.link_changed()
 
 
-def _inspected(draft: SnapshotDraft, one: Inspected) -> None:
-    key = Key(Kind.NETWORK, one.network.id)
-    told = draft.told(key)
-    if told is not None and told > one.at:
+def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
+    key = Key(Kind.NETWORK, inspection.network.id)
+    reported = draft.reported_at(key)
+    if reported is not None and reported > inspection.at:
         if draft.get(*key) is not None:
-            draft.dirty.add(Dirty(Kind.NETWORK, "endpoints", key.id, one.node_id))
+            draft.dirty.add(Dirty(Kind.NETWORK, "endpoints", key.id, inspection.node_id))
         return
-    network = one.network
+    network = inspection.network
     old = draft.networks.get(network.id)
     if old is not None and network.is_swarm:
         # Each node reports its own endpoints only; those of others stay.
-        others = tuple(e for e in old.endpoints if e.node_id != one.node_id)
+        others = tuple(e for e in old.endpoints if e.node_id != inspection.node_id)
         network = replace(network, endpoints=others + network.endpoints)
     if network != old:
         draft.put(Kind.NETWORK, network.id, network)
-    draft.mark(key, one.at)
-    draft.touch(one.at)
+    draft.mark(key, inspection.at)
+    draft.touch(inspection.at)
 
 
-def _mark(one: StreamMark) -> Event:
+def _mark(mark: StreamMark) -> Event:
     return Event(
-        time=one.at,
-        time_nano=int(one.at * 1e9),
+        time=mark.at,
+        time_nano=int(mark.at * 1e9),
         source=EventSource.STREAM,
         type="stream",
-        action="ended" if one.ended else "back",
-        node_id=one.node_id,
-        text=one.text,
-        severity="warn" if one.ended else "ok",
+        action="ended" if mark.ended else "back",
+        node_id=mark.node_id,
+        text=mark.text,
+        severity="warn" if mark.ended else "ok",
     )
 
 
-def _gap(one: Gap) -> Event:
-    text = one.text or f"events of {duration(one.end - one.start)} may be missing"
+def _gap(gap: Gap) -> Event:
+    text = gap.text or f"events of {duration(gap.end - gap.start)} may be missing"
     return Event(
-        time=one.end,
-        time_nano=int(one.end * 1e9),
+        time=gap.end,
+        time_nano=int(gap.end * 1e9),
         source=EventSource.GAP,
         type="stream",
         action="gap",
-        node_id=one.node_id,
-        attributes={"start": repr(one.start), "end": repr(one.end)},
+        node_id=gap.node_id,
+        attributes={"start": repr(gap.start), "end": repr(gap.end)},
         text=text,
         severity="warn",
     )

@@ -68,7 +68,7 @@ class EngineEvents:
     """True if they happened before the stream was opened: the listings that follow are newer."""
 
 
-class EngineTold(Struct, frozen=True):
+class EngineInfoReceived(Struct, frozen=True):
     """Info of an engine. ``primary`` is the one we are started on."""
 
     info: EngineInfo
@@ -76,14 +76,14 @@ class EngineTold(Struct, frozen=True):
     primary: bool = True
 
 
-class SwarmTold(Struct, frozen=True):
+class SwarmReceived(Struct, frozen=True):
     """Settings of the swarm."""
 
     swarm: Swarm
     at: float
 
 
-class Inspected(Struct, frozen=True):
+class NetworkInspected(Struct, frozen=True):
     """Network with its endpoints."""
 
     network: Network
@@ -99,7 +99,7 @@ class LinkChanged(Struct, frozen=True):
     node_id: str = ""
 
 
-class ManagerTrouble(Struct, frozen=True):
+class ManagerProblem(Struct, frozen=True):
     """Reason why the swarm's objects cannot be read, or are old; empty when they can."""
 
     text: str
@@ -147,11 +147,11 @@ class Gap(Struct, frozen=True):
 Input = (
     Listing
     | EngineEvents
-    | EngineTold
-    | SwarmTold
-    | Inspected
+    | EngineInfoReceived
+    | SwarmReceived
+    | NetworkInspected
     | LinkChanged
-    | ManagerTrouble
+    | ManagerProblem
     | ClockChanged
     | ClockMeasured
     | NodeLeft

@@ -14,14 +14,14 @@ from msgspec.structs import replace
 
 from backends.model import Container, Event, EventSource, Key, Kind, Network, Task, Value
 from backends.state.event_times import leader_of, stamped_by
-from backends.state.fold.draft import FORGOTTEN, SnapshotDraft
+from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
 from backends.state.wording import exit_text, short_image
 
 V = TypeVar("V", bound=Value)
 
 #: Seconds for which removals are remembered beyond a listing, for listings of other nodes under way.
-_KEPT = 60.0
+_REMOVAL_TTL = 60.0
 #: Every listed value has an ID, which ``Value`` does not say.
 _id: Callable[[Value], str] = attrgetter("id")
 
@@ -41,11 +41,11 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
         assert listing.scope is not None
         for item in listing.items:
             if _id(item) in listing.scope.ids:
-                _take(draft, listing, item)
+                _apply_item(draft, listing, item)
                 draft.mark(Key(kind, _id(item)), at)
         present = {_id(item) for item in listing.items}
         for id in listing.scope.ids - present:
-            if _speaks_for(draft, listing, draft.get(kind, id)) and not _later(draft, Key(kind, id), at):
+            if _is_authoritative(draft, listing, draft.get(kind, id)) and not _reported_after(draft, Key(kind, id), at):
                 draft.drop(kind, id)
         return
     before = draft.listed(kind, listing.node_id, swarm=kind not in LOCAL_KINDS)
@@ -55,32 +55,34 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
     items = listing.items[listing.start : listing.stop]
     if known:
         for item in items:
-            _take(draft, listing, item)
+            _apply_item(draft, listing, item)
     else:
         # The first listing of a kind may have ten thousand objects, and there is nothing to compare them with.
-        later = {key.id for key, told in as_of.items() if told > at and key.kind is kind}
+        later = {key.id for key, reported in as_of.items() if reported > at and key.kind is kind}
         draft.fill(kind, [item for item in items if _id(item) not in later] if later else items)
     if listing.stop is not None:
         return
     present = set(map(_id, listing.items))
-    maybe: Iterable[str] = known
+    candidates: Iterable[str] = known
     if kind in LOCAL_KINDS and len(known) > 2 * len(present) and not (kind is Kind.NETWORK and listing.authority):
-        maybe = draft.maybe_on(kind, listing.node_id)  # each of hundreds of nodes lists its own
-    for id in list(filterfalse(present.__contains__, maybe)):
-        if _speaks_for(draft, listing, draft.get(kind, id)) and not _later(draft, Key(kind, id), at):
+        candidates = draft.maybe_on(kind, listing.node_id)  # each of hundreds of nodes lists its own
+    for id in list(filterfalse(present.__contains__, candidates)):
+        if _is_authoritative(draft, listing, draft.get(kind, id)) and not _reported_after(draft, Key(kind, id), at):
             draft.drop(kind, id)
-    _listed(draft, listing)
+    _record_listing(draft, listing)
     if kind is Kind.SERVICE:
         _forget_tasks(draft, at)
-    old = at - _KEPT
+    old = at - _REMOVAL_TTL
     done = [
-        key for key, told in as_of.items() if told <= at and key.kind is kind and (told <= old or key.id in present)
+        key
+        for key, reported in as_of.items()
+        if reported <= at and key.kind is kind and (reported <= old or key.id in present)
     ]
     for key in done:
         draft.map("as_of").pop(key, None)
 
 
-def _listed(draft: SnapshotDraft, listing: Listing) -> None:
+def _record_listing(draft: SnapshotDraft, listing: Listing) -> None:
     kind, at = listing.kind, listing.at
     listed = draft.field("listed")
     if kind not in listed:
@@ -91,12 +93,12 @@ def _listed(draft: SnapshotDraft, listing: Listing) -> None:
         draft.map("listed_on")[kind, listing.node_id] = at
 
 
-def _later(draft: SnapshotDraft, key: Key, at: float) -> bool:
-    told = draft.told(key)
-    return told is not None and told > at
+def _reported_after(draft: SnapshotDraft, key: Key, at: float) -> bool:
+    reported = draft.reported_at(key)
+    return reported is not None and reported > at
 
 
-def _speaks_for(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
+def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
     """Tells whether the absence of ``known`` from the listing means that it is gone."""
     if known is None:
         return False
@@ -107,10 +109,10 @@ def _speaks_for(draft: SnapshotDraft, listing: Listing, known: Value | None) -> 
     return getattr(known, "node_id", "") == listing.node_id
 
 
-def _take(draft: SnapshotDraft, listing: Listing, item: Value) -> None:
+def _apply_item(draft: SnapshotDraft, listing: Listing, item: Value) -> None:
     kind, id, at = listing.kind, _id(item), listing.at
     old = draft.get(kind, id)
-    later = _later(draft, Key(kind, id), at)
+    later = _reported_after(draft, Key(kind, id), at)
     if old is None:
         if not later:
             draft.put(kind, id, item)
@@ -172,7 +174,9 @@ def _same_start(old: float | None, new: float | None, at: float) -> bool:
 def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
     """Drops the tasks of services that were removed: only a listing of all tasks would tell that they are gone."""
     services = draft.services
-    gone = {id for id, read in draft.field("tasks_of").items() if id and id not in services and read < at - FORGOTTEN}
+    gone = {
+        id for id, read in draft.field("tasks_of").items() if id and id not in services and read < at - TOMBSTONE_TTL
+    }
     for id in gone:
         del draft.map("tasks_of")[id]
     for task in [task for task in draft.tasks.values() if task.service_id in gone] if gone else ():
@@ -182,13 +186,15 @@ def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
 def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
     at = listing.at
     before = draft.field("tasks_of")
-    whole_before = draft.field("listed").get(Kind.TASK)
-    if listing.complete and whole_before is not None and whole_before > at:
+    last_full = draft.field("listed").get(Kind.TASK)
+    if listing.complete and last_full is not None and last_full > at:
         return
-    asked = listing.scope.services if listing.scope is not None else None
+    requested = listing.scope.services if listing.scope is not None else None
     items = cast(Iterable[Task], listing.items)
     # An earlier answer about all does not undo a later one about a single service.
-    tasks = [t for t in items if (asked is None or t.service_id in asked) and before.get(t.service_id, 0.0) <= at]
+    tasks = [
+        t for t in items if (requested is None or t.service_id in requested) and before.get(t.service_id, 0.0) <= at
+    ]
     old_tasks = draft.tasks
     differing: list[tuple[Task | None, Task]] = []
     for task in tasks:
@@ -197,31 +203,33 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
             differing.append((old, task))
     for _, task in differing:
         draft.put(Kind.TASK, task.id, task)
-    told = [(o, t) for o, t in differing if whole_before is not None or t.service_id in before]
-    draft.events += derived(draft, told, at)
+    reportable = [(o, t) for o, t in differing if last_full is not None or t.service_id in before]
+    draft.events += derive_task_events(draft, reportable, at)
     present = {t.id for t in tasks}
     gone = [
         t.id
         for t in old_tasks.values()
-        if (asked is None or t.service_id in asked) and t.id not in present and before.get(t.service_id, 0.0) <= at
+        if (requested is None or t.service_id in requested)
+        and t.id not in present
+        and before.get(t.service_id, 0.0) <= at
     ]
     for id in gone:
         draft.drop(Kind.TASK, id)
-    if asked is None:
+    if requested is None:
         names = {t.service_id for t in tasks} | draft.services.keys()
-        _listed(draft, listing)
+        _record_listing(draft, listing)
     else:
-        names = set(asked)
+        names = set(requested)
     if any(before.get(name, 0.0) < at for name in names):
         tasks_of = draft.map("tasks_of")
         tasks_of.update({name: at for name in names if tasks_of.get(name, 0.0) < at})
-    if asked is None and Kind.SERVICE in draft.field("listed"):
+    if requested is None and Kind.SERVICE in draft.field("listed"):
         for name in [n for n in draft.field("tasks_of") if n not in draft.services and n not in names]:
             del draft.map("tasks_of")[name]
 
 
 #: States worth an event, with their colour class. Those from assigned to starting are not.
-_TOLD = {
+_EVENT_SEVERITY = {
     "running": "ok",
     "complete": "",
     "shutdown": "",
@@ -231,10 +239,10 @@ _TOLD = {
 }
 
 
-def derived(draft: SnapshotDraft, differing: Sequence[tuple[Task | None, Task]], at: float) -> list[Event]:
+def derive_task_events(draft: SnapshotDraft, differing: Sequence[tuple[Task | None, Task]], at: float) -> list[Event]:
     """Derives the events of tasks between two listings, of which the later was requested at ``at``; in order of time.
     ``differing`` are (before, now); the draft has the new state."""
-    found: list[Event] = []
+    events: list[Event] = []
     slots: dict[tuple[str, int], list[Task]] = {}
     if any(new.state == "running" and new.slot for _, new in differing):
         for task in draft.tasks.values():
@@ -243,16 +251,16 @@ def derived(draft: SnapshotDraft, differing: Sequence[tuple[Task | None, Task]],
     for old, new in differing:
         if old is None:
             created = new.created or new.since or at
-            found.append(_event(draft, new, "created", created, "chg", short_image(new.image)))
+            events.append(_event(draft, new, "created", created, "chg", short_image(new.image)))
         was = old.state if old is not None else ""
         when = new.since or new.updated or at
-        if new.state != was and new.state in _TOLD:
+        if new.state != was and new.state in _EVENT_SEVERITY:
             text = _text(draft, new, slots.get((new.service_id, new.slot), ()))
-            found.append(_event(draft, new, new.state, when, _TOLD[new.state], text))
+            events.append(_event(draft, new, new.state, when, _EVENT_SEVERITY[new.state], text))
         if new.state == "pending" and new.error and (old is None or (was, old.error) != ("pending", new.error)):
-            found.append(_event(draft, new, "pending", when, "warn", new.error))
-    told = [replace(e, ahead=draft.ahead(stamped_by(e, leader))) for e in found]
-    return sorted(told, key=lambda e: e.order)
+            events.append(_event(draft, new, "pending", when, "warn", new.error))
+    with_offsets = [replace(e, ahead=draft.ahead(stamped_by(e, leader))) for e in events]
+    return sorted(with_offsets, key=lambda e: e.order)
 
 
 def _event(draft: SnapshotDraft, task: Task, action: str, time: float, severity: str, text: str) -> Event:
@@ -286,11 +294,11 @@ def _text(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
             text = f"{text}, {exit_text(task.exit_code)}" if text else exit_text(task.exit_code)
         return text
     if task.state == "running":
-        return _place(draft, task, slot)
+        return _describe_node(draft, task, slot)
     return exit_text(task.exit_code) if task.exit_code is not None else ""
 
 
-def _place(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
+def _describe_node(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
     """Returns the task's node, and the one where its slot was before, if elsewhere."""
     earlier = [t for t in slot if t.id != task.id and (t.created or 0.0) < (task.created or 0.0)]
     before = max(earlier, key=lambda t: t.created or 0.0, default=None) if task.slot else None

@@ -27,10 +27,10 @@ from backends.model import (
     Task,
     Volume,
 )
-from tui.actions.entering import Entrance
+from tui.actions.exec_targets import ExecTarget
 from tui.actions.spec import ActionContext
-from tui.places import Place
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.locations import Location
+from tui.tables.spec import Column, RenderContext, TableSpec
 
 T = TypeVar("T")
 
@@ -109,7 +109,7 @@ class _Cluster:
 class FakeUi:
     """Implements ``Ui``; ``asked`` has all that it was asked, in order."""
 
-    place: Place = field(default_factory=lambda: Place("services"))
+    location: Location = field(default_factory=lambda: Location("services"))
     readonly: bool | str = False
     on_detail: bool = False
     asked: list[tuple[Any, ...]] = field(default_factory=list)
@@ -118,8 +118,8 @@ class FakeUi:
     def cluster(self) -> Cluster:
         return cast(Cluster, _Cluster())
 
-    def go(self, place: Place, *, replace: bool = False) -> None:
-        self.asked.append(("go", place, replace))
+    def go(self, location: Location, *, replace: bool = False) -> None:
+        self.asked.append(("go", location, replace))
 
     def back(self) -> None:
         self.asked.append(("back",))
@@ -127,7 +127,7 @@ class FakeUi:
     def history(self, step: int) -> None:
         self.asked.append(("history", step))
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_message(self, text: str, *, bad: bool = False) -> None:
         self.asked.append(("say", text, bad))
 
     def copy(self, text: str, what: str) -> None:
@@ -136,7 +136,7 @@ class FakeUi:
     def run_shell(self, key: Key, request: ExecRequest) -> None:
         self.asked.append(("shell", key, request))
 
-    def choose_replica(self, key: Key, choice: Sequence[Entrance], request: ExecRequest) -> None:
+    def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         self.asked.append(("choose", key, tuple(choice)))
 
     def edit_command(self, text: str) -> None:
@@ -160,7 +160,7 @@ def on(
 ) -> ActionContext:
     """A context in a view with rows under the cursor."""
     arguments = more.pop("arguments", ())
-    place = Place(view, **more)
+    place = Location(view, **more)
     return ActionContext(ui or FakeUi(place), snapshot or swarm(), place, targets, arguments)
 
 
@@ -194,5 +194,5 @@ def services_table() -> TableSpec[Service]:
     )
 
 
-def moment(snapshot: Snapshot | None = None) -> Moment:
-    return Moment(snapshot or swarm(), 1000.0)
+def moment(snapshot: Snapshot | None = None) -> RenderContext:
+    return RenderContext(snapshot or swarm(), 1000.0)

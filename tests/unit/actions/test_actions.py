@@ -13,8 +13,8 @@ from backends.model import ContainerMount, Image, Key, Kind, Link, LinkState, Se
 from tests.unit.actions.support import DB, MANAGER, WEB, WORKER, FakeUi, by_id, container, on, services_table, swarm
 from tui.actions.changing import removal_lines
 from tui.actions.copying import copy_text
-from tui.actions.keys.keymap import Keymap, verdict
-from tui.actions.look import previous_task
+from tui.actions.inspection import previous_task
+from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.objects import find, name_of
 from tui.actions.opening import owner_of
 from tui.actions.program import size
@@ -22,7 +22,7 @@ from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.shell import container_for, parse_exec
 from tui.actions.spec import ActionContext
 from tui.actions.views import LISTS
-from tui.places import Place
+from tui.locations import Location
 
 KEYMAP = Keymap(actions_for({"services": services_table()}))
 TASK = Key(Kind.TASK, "task-web-1")
@@ -51,7 +51,7 @@ def run(action_id: str, context: ActionContext) -> tuple[Any, ...]:
 def test_no_action_raises_whatever_is_under_the_cursor(action: Any, targets: tuple[Key, ...]) -> None:
     # GIVEN any row, none, or one that is gone WHEN an action is asked whether it applies
     context = on(*targets)
-    answer = verdict(action, context)
+    answer = availability(action, context)
     # THEN it says so, or why not in words, and runs where it does
     assert answer is True or (isinstance(answer, str) and answer)
     if answer is True:
@@ -62,7 +62,7 @@ def test_no_action_raises_whatever_is_under_the_cursor(action: Any, targets: tup
 @pytest.mark.parametrize("view", LISTS, ids=lambda view: view.id)
 def test_views_are_gone_to_with_a_filter(view: Any) -> None:
     # GIVEN a view's verb with words behind WHEN run THEN it is shown, filtered
-    assert run(f"view.{view.id}", on(arguments=("web !db",))) == ("go", Place(view.id, filter="web !db"), False)
+    assert run(f"view.{view.id}", on(arguments=("web !db",))) == ("go", Location(view.id, filter="web !db"), False)
 
 
 def test_zero_walks_the_views_behind_more() -> None:
@@ -76,21 +76,21 @@ def test_zero_walks_the_views_behind_more() -> None:
 @pytest.mark.parametrize(
     ("action", "target", "view", "expected"),
     [
-        ("open.stack", STACK, "stacks", Place("services", (STACK,))),
-        ("open.service", WEB, "services", Place("tasks", (STACK, WEB))),
-        ("open.network", NETWORK, "networks", Place("endpoints", (STACK, NETWORK))),
-        ("open.container", PLAIN, "containers", Place("describe", (STACK, PLAIN))),
-        ("open.task", TASK, "tasks", Place("describe", (STACK, TASK, CONTAINER))),
-        ("open.task", FAR, "tasks", Place("describe", (STACK, FAR))),
-        ("describe", WEB, "services", Place("describe", (STACK, WEB))),
-        ("yaml", WEB, "services", Place("yaml", (STACK, WEB))),
-        ("json", WEB, "services", Place("yaml", (STACK, WEB), argument="json")),
-        ("logs", WEB, "services", Place("logs", (STACK, WEB))),
-        ("why.service", WEB, "services", Place("why", (STACK, WEB))),
-        ("used.network", NETWORK, "networks", Place("services", (STACK, NETWORK))),
+        ("open.stack", STACK, "stacks", Location("services", (STACK,))),
+        ("open.service", WEB, "services", Location("tasks", (STACK, WEB))),
+        ("open.network", NETWORK, "networks", Location("endpoints", (STACK, NETWORK))),
+        ("open.container", PLAIN, "containers", Location("describe", (STACK, PLAIN))),
+        ("open.task", TASK, "tasks", Location("describe", (STACK, TASK, CONTAINER))),
+        ("open.task", FAR, "tasks", Location("describe", (STACK, FAR))),
+        ("describe", WEB, "services", Location("describe", (STACK, WEB))),
+        ("yaml", WEB, "services", Location("yaml", (STACK, WEB))),
+        ("json", WEB, "services", Location("yaml", (STACK, WEB), argument="json")),
+        ("logs", WEB, "services", Location("logs", (STACK, WEB))),
+        ("why.service", WEB, "services", Location("why", (STACK, WEB))),
+        ("used.network", NETWORK, "networks", Location("services", (STACK, NETWORK))),
     ],
 )
-def test_going_in_adds_a_step_to_the_path(action: str, target: Key, view: str, expected: Place) -> None:
+def test_going_in_adds_a_step_to_the_path(action: str, target: Key, view: str, expected: Location) -> None:
     # GIVEN a list inside a stack WHEN a row is gone into THEN the path grows by it
     assert run(action, on(target, view=view, scope=(STACK,))) == ("go", expected, False)
 
@@ -107,17 +107,17 @@ def test_a_container_of_this_node_is_gone_into_before_any_was_listed(task: Key, 
     # GIVEN an engine whose containers nobody needed so far
     unread = replace(swarm(), containers=MappingProxyType({}))
     # WHEN a task is gone into, THEN its container is where it can be
-    assert run("open.task", on(task, view="tasks", snapshot=unread)) == ("go", Place("describe", path), False)
+    assert run("open.task", on(task, view="tasks", snapshot=unread)) == ("go", Location("describe", path), False)
 
 
 def test_a_path_begins_anew_from_the_overview() -> None:
     # GIVEN a row of the overview WHEN it is gone into THEN the path is the row alone
-    assert run("open.service", on(WEB, view="overview")) == ("go", Place("tasks", (WEB,)), False)
+    assert run("open.service", on(WEB, view="overview")) == ("go", Location("tasks", (WEB,)), False)
 
 
 def test_a_page_about_the_same_thing_adds_no_step() -> None:
     # GIVEN the description of a service WHEN its yaml is asked for THEN the path stays
-    assert run("yaml", on(WEB, view="describe", scope=(WEB,))) == ("go", Place("yaml", (WEB,)), False)
+    assert run("yaml", on(WEB, view="describe", scope=(WEB,))) == ("go", Location("yaml", (WEB,)), False)
 
 
 @pytest.mark.parametrize(
@@ -141,15 +141,15 @@ def test_an_object_has_an_owner_or_a_reason(key: Key, owner: Key | str) -> None:
 def test_the_owner_of_a_container_is_shown_among_its_services_tasks() -> None:
     # GIVEN a container of a service WHEN o is pressed THEN its task has the cursor
     asked = run("owner.task", on(CONTAINER, view="containers"))
-    assert asked == ("go", Place("tasks", (WEB,), cursor=TASK), False)
+    assert asked == ("go", Location("tasks", (WEB,), cursor=TASK), False)
 
 
 def test_a_healthy_service_has_no_why() -> None:
     # GIVEN a service that runs as wanted WHEN why is asked THEN the answer is a reason, not a page
     action = KEYMAP.by_id("why.service")
     assert action is not None
-    assert verdict(action, on(DB)) == "db has all replicas, 1 of 1; a trace tells what it cannot reach"
-    assert verdict(action, on(WEB)) is True
+    assert availability(action, on(DB)) == "db has all replicas, 1 of 1; a trace tells what it cannot reach"
+    assert availability(action, on(WEB)) is True
 
 
 @pytest.mark.parametrize(
@@ -272,7 +272,7 @@ def test_sorting_is_a_place() -> None:
     first = run("sort.services.replicas", on())[1]
     assert (first.sort, first.reverse) == ("replicas", False)
     second = run("sort.services.replicas", on(sort="replicas"))
-    assert second == ("go", Place("services", sort="replicas", reverse=True), True)
+    assert second == ("go", Location("services", sort="replicas", reverse=True), True)
 
 
 def test_f1_walks_the_columns_that_sort() -> None:
@@ -286,7 +286,7 @@ def test_f1_walks_the_columns_that_sort() -> None:
 
 def test_faults_only_is_a_place() -> None:
     # GIVEN a list WHEN F2 is pressed THEN it stays where it is, without a step in the history
-    assert run("list.faults", on()) == ("go", Place("services", faults=True), True)
+    assert run("list.faults", on()) == ("go", Location("services", faults=True), True)
 
 
 @pytest.mark.parametrize(
@@ -330,7 +330,7 @@ def test_sizes_have_units(count: int, text: str) -> None:
 
 def test_ctx_goes_to_the_list_or_connects() -> None:
     # GIVEN :ctx WHEN a name is behind it THEN it connects, else the contexts are listed
-    assert run("context", on()) == ("go", Place("contexts"), False)
+    assert run("context", on()) == ("go", Location("contexts"), False)
     assert run("context", on(arguments=("prod-eu",))) == ("call", "context", "prod-eu")
 
 
@@ -338,7 +338,7 @@ def test_help_knows_what_it_is_about() -> None:
     # GIVEN a list inside a stack WHEN ? is pressed THEN the page is about that place; on it ? leads back
     assert run("help", on(scope=(STACK,), cursor=WEB)) == (
         "go",
-        Place("help", (STACK,), cursor=WEB, argument="services"),
+        Location("help", (STACK,), cursor=WEB, argument="services"),
         False,
     )
     assert run("help", on(view="help")) == ("back",)
@@ -389,7 +389,7 @@ def test_a_clean_up_takes_only_marked_rows_or_those_shown(marked: tuple[str, ...
     shown = [Key(Kind.VOLUME, f"{MANAGER}/{name}") for name in marked or ("data", "spare", "tmp")]
     # WHEN X is pressed THEN the unused ones among the marked rows go, else among those shown
     context = on(*(shown if marked else shown[:1]), view="volumes", snapshot=snapshot)
-    asked = run("storage.clean", replace(context, among=shown))
+    asked = run("storage.clean", replace(context, candidates=shown))
     assert asked[:2] == ("change", (f"docker volume rm {removed}",)) if removed else asked[0] == "say"
 
 

@@ -10,7 +10,7 @@ from tui.actions.keys.presets import PRESETS
 from tui.actions.line.filter import compile_filter, fields
 from tui.actions.registry import actions_for
 from tui.actions.views import INNER, LISTS, TABLE_IDS, VIEWS
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES
 
 EVERY = actions_for(TABLES)
@@ -46,7 +46,7 @@ def test_every_list_can_be_filtered_by_each_of_its_fields(view: str) -> None:
     # GIVEN a list with rows WHEN filtered by a field it names THEN nothing is wrong with the field
     table = TABLES[view]
     snapshot = swarm()
-    rows = list(table.rows(snapshot, Place(view)))
+    rows = list(table.rows(snapshot, Location(view)))
     for field in fields(table):
         found = compile_filter(f"{field}=zzz", table)
         assert found.error == ""

@@ -16,12 +16,12 @@ from backends.model import Key, Kind, PortBinding
 from tests.unit.actions.support import DB, WEB, FakeUi, services_table, swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line import docker_lines
-from tui.actions.line.change_lines import wrong_place
-from tui.actions.line.command import Command, LineContext, explain, parse
+from tui.actions.line.change_lines import error_span
+from tui.actions.line.command import LineContext, ParsedCommand, explain, parse
 from tui.actions.line.complete import complete
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
-from tui.places import Place
+from tui.locations import Location
 
 TABLES = {"services": services_table()}
 KEYMAP = Keymap(actions_for(TABLES))
@@ -29,13 +29,13 @@ CONTAINER = Key(Kind.CONTAINER, "ctr-web-1")
 
 
 def known(*targets: Key, view: str = "services", readonly: bool = False, **more: Any) -> LineContext:
-    place = Place(view, **more)
+    place = Location(view, **more)
     ui = FakeUi(place, readonly)
     return LineContext(
         keymap=KEYMAP,
         ui=ui,
         snapshot=swarm(),
-        place=place,
+        location=place,
         targets=targets,
         tables=TABLES,
         contexts=("default", "prod-eu"),
@@ -45,7 +45,7 @@ def known(*targets: Key, view: str = "services", readonly: bool = False, **more:
 def asked(text: str, here: LineContext | None = None) -> tuple[Any, ...]:
     """Calls to the user interface when a line runs."""
     found = parse(text, here or known())
-    assert isinstance(found, Command), found
+    assert isinstance(found, ParsedCommand), found
     found.action.run(found.context)
     ui = found.context.ui
     assert isinstance(ui, FakeUi)
@@ -55,30 +55,30 @@ def asked(text: str, here: LineContext | None = None) -> tuple[Any, ...]:
 @pytest.mark.parametrize(
     ("text", "place"),
     [
-        ("svc", Place("services")),
-        (":services", Place("services")),
-        ("  net  ", Place("networks")),
-        ("node", Place("nodes")),
-        ("ctr", Place("containers")),
-        ("ps", Place("containers")),
-        ("stk", Place("stacks")),
-        ("task", Place("tasks")),
-        ("vol", Place("volumes")),
-        ("img", Place("images")),
-        ("ev", Place("events")),
-        ("topo", Place("topology")),
-        ("ports", Place("ports")),
-        ("info", Place("info")),
-        ("drivers", Place("drivers")),
-        ("ctx", Place("contexts")),
-        ("svc web !db", Place("services", filter="web !db")),
-        ('svc "a b"', Place("services", filter='"a b"')),
-        ("svc state=failing", Place("services", filter="state=failing")),
-        ("SVC", Place("services")),
-        ("svc\u00a0web", Place("services", filter="web")),
+        ("svc", Location("services")),
+        (":services", Location("services")),
+        ("  net  ", Location("networks")),
+        ("node", Location("nodes")),
+        ("ctr", Location("containers")),
+        ("ps", Location("containers")),
+        ("stk", Location("stacks")),
+        ("task", Location("tasks")),
+        ("vol", Location("volumes")),
+        ("img", Location("images")),
+        ("ev", Location("events")),
+        ("topo", Location("topology")),
+        ("ports", Location("ports")),
+        ("info", Location("info")),
+        ("drivers", Location("drivers")),
+        ("ctx", Location("contexts")),
+        ("svc web !db", Location("services", filter="web !db")),
+        ('svc "a b"', Location("services", filter='"a b"')),
+        ("svc state=failing", Location("services", filter="state=failing")),
+        ("SVC", Location("services")),
+        ("svc\u00a0web", Location("services", filter="web")),
     ],
 )
-def test_views_have_short_words(text: str, place: Place) -> None:
+def test_views_have_short_words(text: str, place: Location) -> None:
     # GIVEN a view's word, with a filter or without WHEN it runs THEN the view is shown
     assert asked(text) == ("go", place, False)
 
@@ -86,21 +86,21 @@ def test_views_have_short_words(text: str, place: Place) -> None:
 @pytest.mark.parametrize(
     ("text", "place"),
     [
-        ("logs web", Place("logs", (WEB,))),
-        ("log db", Place("logs", (DB,))),
-        ("describe nginx", Place("describe", (Key(Kind.CONTAINER, "ctr-plain"),))),
-        ("inspect worker-1", Place("describe", (Key(Kind.NODE, "node-worker-id"),))),
-        ("yaml front", Place("yaml", (Key(Kind.NETWORK, "net-front"),))),
-        ("open shop", Place("services", (Key(Kind.STACK, "shop"),))),
-        ("open worker-1", Place("tasks", (Key(Kind.NODE, "node-worker-id"),))),
-        ("why web", Place("why", (WEB,))),
-        ("used front", Place("services", (Key(Kind.NETWORK, "net-front"),))),
-        ("owner web.1", Place("nodes", cursor=Key(Kind.NODE, "node-manager-id"))),
-        ("web", Place("tasks", (WEB,))),
-        ("front", Place("endpoints", (Key(Kind.NETWORK, "net-front"),))),
+        ("logs web", Location("logs", (WEB,))),
+        ("log db", Location("logs", (DB,))),
+        ("describe nginx", Location("describe", (Key(Kind.CONTAINER, "ctr-plain"),))),
+        ("inspect worker-1", Location("describe", (Key(Kind.NODE, "node-worker-id"),))),
+        ("yaml front", Location("yaml", (Key(Kind.NETWORK, "net-front"),))),
+        ("open shop", Location("services", (Key(Kind.STACK, "shop"),))),
+        ("open worker-1", Location("tasks", (Key(Kind.NODE, "node-worker-id"),))),
+        ("why web", Location("why", (WEB,))),
+        ("used front", Location("services", (Key(Kind.NETWORK, "net-front"),))),
+        ("owner web.1", Location("nodes", cursor=Key(Kind.NODE, "node-manager-id"))),
+        ("web", Location("tasks", (WEB,))),
+        ("front", Location("endpoints", (Key(Kind.NETWORK, "net-front"),))),
     ],
 )
-def test_verbs_take_names(text: str, place: Place) -> None:
+def test_verbs_take_names(text: str, place: Location) -> None:
     # GIVEN a verb with a name WHEN it runs THEN it is done to what has the name, on a path of its own
     assert asked(text, known(view="tasks", scope=(DB,))) == ("go", place, False)
 
@@ -108,45 +108,45 @@ def test_verbs_take_names(text: str, place: Place) -> None:
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("docker service ls", Place("services")),
-        ("sudo docker service ls", Place("services")),
-        ("$ docker service ls -q", Place("services")),
-        ("[ops@mgr ~]$ docker service\u00a0ls", Place("services")),
-        ("docker service ls  # all of them", Place("services")),
-        ("$ docker service ls\nID  NAME\nabc  web\n$", Place("services")),
-        ("service ls", Place("services")),
-        ("docker service ls --filter name=web", Place("services", filter="web")),
-        ("docker service ls -f label=tier", Place("services", filter="label=tier")),
-        ("docker ps -a --no-trunc", Place("containers")),
-        ("docker container ls --format '{{.ID}}'", Place("containers")),
-        ("docker node ls", Place("nodes")),
-        ("node ls", Place("nodes")),
-        ("docker network ls", Place("networks")),
-        ("docker network inspect front", Place("yaml", (Key(Kind.NETWORK, "net-front"),), argument="json")),
-        ("docker service ps web", Place("tasks", (WEB,))),
-        ("docker service ps --no-trunc web", Place("tasks", (WEB,))),
-        ("docker service logs -f --tail 100 web", Place("logs", (WEB,))),
-        ("docker service logs web.2", Place("logs", (Key(Kind.TASK, "task-web-2"),))),
-        ("docker logs -f nginx", Place("logs", (Key(Kind.CONTAINER, "ctr-plain"),))),
-        ("docker service inspect --pretty web", Place("describe", (WEB,))),
-        ("docker inspect nginx", Place("yaml", (Key(Kind.CONTAINER, "ctr-plain"),), argument="json")),
-        ("docker inspect -f '{{.Id}}' web", Place("yaml", (WEB,), argument="json")),
-        ("docker stack ls", Place("stacks")),
-        ("docker stack services shop", Place("services", (Key(Kind.STACK, "shop"),))),
-        ("docker stack ps shop", Place("tasks", filter="stack=shop")),
+        ("docker service ls", Location("services")),
+        ("sudo docker service ls", Location("services")),
+        ("$ docker service ls -q", Location("services")),
+        ("[ops@mgr ~]$ docker service\u00a0ls", Location("services")),
+        ("docker service ls  # all of them", Location("services")),
+        ("$ docker service ls\nID  NAME\nabc  web\n$", Location("services")),
+        ("service ls", Location("services")),
+        ("docker service ls --filter name=web", Location("services", filter="web")),
+        ("docker service ls -f label=tier", Location("services", filter="label=tier")),
+        ("docker ps -a --no-trunc", Location("containers")),
+        ("docker container ls --format '{{.ID}}'", Location("containers")),
+        ("docker node ls", Location("nodes")),
+        ("node ls", Location("nodes")),
+        ("docker network ls", Location("networks")),
+        ("docker network inspect front", Location("yaml", (Key(Kind.NETWORK, "net-front"),), argument="json")),
+        ("docker service ps web", Location("tasks", (WEB,))),
+        ("docker service ps --no-trunc web", Location("tasks", (WEB,))),
+        ("docker service logs -f --tail 100 web", Location("logs", (WEB,))),
+        ("docker service logs web.2", Location("logs", (Key(Kind.TASK, "task-web-2"),))),
+        ("docker logs -f nginx", Location("logs", (Key(Kind.CONTAINER, "ctr-plain"),))),
+        ("docker service inspect --pretty web", Location("describe", (WEB,))),
+        ("docker inspect nginx", Location("yaml", (Key(Kind.CONTAINER, "ctr-plain"),), argument="json")),
+        ("docker inspect -f '{{.Id}}' web", Location("yaml", (WEB,), argument="json")),
+        ("docker stack ls", Location("stacks")),
+        ("docker stack services shop", Location("services", (Key(Kind.STACK, "shop"),))),
+        ("docker stack ps shop", Location("tasks", filter="stack=shop")),
         (
             "docker stack ps --no-trunc -f desired-state=running shop",
-            Place("tasks", filter="stack=shop desired=running"),
+            Location("tasks", filter="stack=shop desired=running"),
         ),
-        ("docker node ps worker-1", Place("tasks", (Key(Kind.NODE, "node-worker-id"),))),
-        ("docker info", Place("info")),
-        ("docker system info", Place("info")),
-        ("docker events --since 5m", Place("events")),
-        ("docker images nginx", Place("images", filter="nginx")),
-        ("docker context ls", Place("contexts")),
+        ("docker node ps worker-1", Location("tasks", (Key(Kind.NODE, "node-worker-id"),))),
+        ("docker info", Location("info")),
+        ("docker system info", Location("info")),
+        ("docker events --since 5m", Location("events")),
+        ("docker images nginx", Location("images", filter="nginx")),
+        ("docker context ls", Location("contexts")),
     ],
 )
-def test_dockers_lines_mean_views(text: str, expected: Place) -> None:
+def test_dockers_lines_mean_views(text: str, expected: Location) -> None:
     # GIVEN a docker command WHEN it runs THEN the view that shows the same is shown
     assert asked(text) == ("go", expected, False)
 
@@ -206,7 +206,7 @@ def test_a_verb_without_a_name_is_done_to_the_row() -> None:
     # GIVEN a service under the cursor inside a stack WHEN its verb is typed alone THEN it is meant, path and all
     stack = Key(Kind.STACK, "shop")
     here = known(WEB, scope=(stack,))
-    assert asked("logs", here) == ("go", Place("logs", (stack, WEB)), False)
+    assert asked("logs", here) == ("go", Location("logs", (stack, WEB)), False)
 
 
 def test_a_command_for_nodes_keeps_its_own_operators() -> None:
@@ -261,7 +261,7 @@ def test_of_several_commands_the_marks_stand_at_the_one_that_is_spoken_of(
         text = between.join(f"docker {command}" for command in commands)
         assert sentence in explain(text, known())[0]
         # THEN what is wrong in just that one is marked
-        start, end = wrong_place(text, known())
+        start, end = error_span(text, known())
         assert text[start:end] == marked
 
 
@@ -331,7 +331,7 @@ def test_a_verb_is_offered_for_the_row() -> None:
 def test_names_are_offered_bare() -> None:
     # GIVEN the beginning of a name WHEN completed THEN the name is there with what it is
     found = complete("ngi", 3, known())
-    assert [(one.text, one.what) for one in found] == [
+    assert [(one.text, one.description) for one in found] == [
         (":nginx", "container; goes to it"),
         (":nginx:1.27", "image; goes to it"),
     ]
@@ -346,7 +346,7 @@ def test_what_stands_behind_the_cursor_is_not_looked_at() -> None:
 def test_no_line_raises(text: str) -> None:
     # GIVEN any text WHEN read, explained and completed THEN there is always an answer
     here = known(WEB)
-    assert isinstance(parse(text, here), Command | str)
+    assert isinstance(parse(text, here), ParsedCommand | str)
     assert explain(text, here)[0]
     complete(text, len(text), here)
 

@@ -16,13 +16,13 @@ from backends.model import Kind, Secret
 from tests.unit.actions.support import WEB, by_id
 from tests.unit.actions.test_command import known
 from tests.unit.change.world import world
-from tui.actions.line.complete import Suggestion, changing, complete
-from tui.actions.line.history import worth_keeping
-from tui.actions.line.line_form import has_form, place_of_line
-from tui.actions.line.paths import engine_here, paths
-from tui.places import Place
-from tui.screens.command.pane import taken
-from tui.screens.command.rows import Shown, marker_row, pane_rows
+from tui.actions.line.complete import Suggestion, complete, complete_change_line
+from tui.actions.line.history import is_safe_to_store
+from tui.actions.line.line_form import form_location_of, has_form
+from tui.actions.line.paths import is_local_engine, paths
+from tui.locations import Location
+from tui.screens.command.pane import line_after_accept
+from tui.screens.command.rows import CommandLineState, marker_row, pane_rows
 from tui.text.fit import line_width
 from tui.text.span import plain
 
@@ -59,7 +59,7 @@ def test_the_word_at_the_cursor_is_completed(line: str, first: str, becomes: str
     # GIVEN a docker command WHEN completed THEN the best word comes first, and what is behind the cursor stays
     found = at(line)
     assert (found[0].text, found[0].insert) == (first, becomes)
-    edit = taken(found[0])
+    edit = line_after_accept(found[0])
     assert edit.text == becomes
     assert edit.text[: edit.cursor].rstrip().endswith(first)
 
@@ -68,7 +68,7 @@ def test_flags_have_one_line_of_help() -> None:
     # GIVEN all flags of a verb WHEN listed THEN each says what it is, and none stands twice
     found = at("service create --")
     assert {one.title for one in found} == {"Flags"}
-    assert all(one.what for one in found)
+    assert all(one.description for one in found)
     assert len({one.text for one in found}) == len(found) > 60
 
 
@@ -90,23 +90,23 @@ def test_lines_that_look_are_offered_beside_those_that_change() -> None:
 def test_what_only_looks_is_as_before() -> None:
     # GIVEN lines that change nothing WHEN completed THEN they are not taken for changes
     for line in ("logs w", "svc w", "docker logs w", "services web"):
-        assert changing(line, len(line), known()) is None
+        assert complete_change_line(line, len(line), known()) is None
     assert [one.insert for one in at("docker service ps w")] == ["docker service ps web"]
 
 
 def test_a_kind_that_is_not_listed_is_asked_for() -> None:
     # GIVEN a swarm whose secrets nobody listed WHEN a secret is to be named THEN that is what is wanted
     line = "service create --secret "
-    found = changing(line, len(line), known())
+    found = complete_change_line(line, len(line), known())
     assert found is not None
-    assert (found.wanted, found.words) == (Kind.SECRET, ())
+    assert (found.missing_kind, found.words) == (Kind.SECRET, ())
     # WHEN they are listed THEN they are offered
     here = known()
     listed = MappingProxyType({**here.snapshot.listed, Kind.SECRET: 1.0})
     here = replace(here, snapshot=replace(here.snapshot, secrets=by_id(Secret(id="s1", name="db_pass")), listed=listed))
-    found = changing(line, len(line), here)
+    found = complete_change_line(line, len(line), here)
     assert found is not None
-    assert (found.wanted, [word.text for word in found.words]) == (None, ["db_pass"])
+    assert (found.missing_kind, [word.text for word in found.words]) == (None, ["db_pass"])
 
 
 def test_files_of_this_machine_complete_what_is_read_here(tmp_path: Path) -> None:
@@ -129,7 +129,7 @@ def test_files_of_this_machine_complete_what_is_read_here(tmp_path: Path) -> Non
     line = f"service create --mount type=bind,source={tmp_path}/w"
     assert complete(line, len(line), here) == ()
     # UNLESS the engine is on this one
-    found = complete(line, len(line), replace(here, here=True))
+    found = complete(line, len(line), replace(here, engine_is_local=True))
     assert [one.insert for one in found] == [f"{line}eb.env", f"{line}ide/"]
     # AND a file that is an argument is offered too
     line = f"config create web {tmp_path}/we"
@@ -153,10 +153,10 @@ def test_where_the_engine_is_tells_whose_paths_a_bind_mount_has() -> None:
     own = replace(snapshot, engine=structs.replace(snapshot.engine, name=socket.gethostname()))
     other = replace(snapshot, engine=structs.replace(snapshot.engine, name="elsewhere.example"))
     # THEN only a socket of this one is here
-    assert engine_here("unix:///run/docker.sock", own)
-    assert not engine_here("unix:///run/docker.sock", other)
-    assert not engine_here("tcp://10.0.0.1:2376", own)
-    assert not engine_here("unix:///run/docker.sock", replace(snapshot, engine=None))
+    assert is_local_engine("unix:///run/docker.sock", own)
+    assert not is_local_engine("unix:///run/docker.sock", other)
+    assert not is_local_engine("tcp://10.0.0.1:2376", own)
+    assert not is_local_engine("unix:///run/docker.sock", replace(snapshot, engine=None))
 
 
 def test_names_of_variables_complete_env() -> None:
@@ -184,36 +184,36 @@ def test_a_line_with_a_form_opens_it() -> None:
     assert not has_form("service scale web=3")
     assert not has_form("logs web")
     # WHEN one is opened THEN the form is filled from the line, and of an edit about its object
-    found = place_of_line("service create --name x nginx", known())
-    assert found == Place("form", (), argument="service-create docker service create --name x nginx")
-    assert place_of_line("docker service create", known()) == Place("form", (), argument="service-create")
-    assert place_of_line("docker run", known()) == Place("form", (), argument="container-run")
-    edit = place_of_line("service update --image nginx:2 web", known())
-    assert isinstance(edit, Place)
+    found = form_location_of("service create --name x nginx", known())
+    assert found == Location("form", (), argument="service-create docker service create --name x nginx")
+    assert form_location_of("docker service create", known()) == Location("form", (), argument="service-create")
+    assert form_location_of("docker run", known()) == Location("form", (), argument="container-run")
+    edit = form_location_of("service update --image nginx:2 web", known())
+    assert isinstance(edit, Location)
     assert edit.scope == (WEB,)
     # AND without a name it says what is missing
-    assert place_of_line("service update --image nginx:2", known()) == (
+    assert form_location_of("service update --image nginx:2", known()) == (
         "The form needs the name of the object: type it first."
     )
-    assert place_of_line("service update --image nginx:2 nope", known()) == "nope is not there."
-    assert place_of_line("service scale web=3", known()) == "This command has no form."
+    assert form_location_of("service update --image nginx:2 nope", known()) == "nope is not there."
+    assert form_location_of("service scale web=3", known()) == "This command has no form."
 
 
 def test_what_is_wrong_is_pointed_at() -> None:
     # GIVEN a line with a wrong word, seen whole
-    shown = Shown("service create --replicas x", (), 0, (("wrong", "err"),), (26, 27))
+    shown = CommandLineState("service create --replicas x", (), 0, (("wrong", "err"),), (26, 27))
     assert plain(marker_row(shown, 70)) == " " * 28 + "▾"
     # WHEN the line is longer than its room THEN the marker goes with it, or is not there
     assert plain(marker_row(shown, 20)) == " " * 21 + "▾"
-    assert marker_row(Shown("x" * 100, (), 0, (), (0, 5)), 50) == ()
-    assert marker_row(Shown("abc", (), 0, ()), 50) == ()
+    assert marker_row(CommandLineState("x" * 100, (), 0, (), (0, 5)), 50) == ()
+    assert marker_row(CommandLineState("abc", (), 0, ()), 50) == ()
 
 
 @pytest.mark.parametrize("cells", [40, 80, 110])
 def test_rows_stay_within_their_width(cells: int) -> None:
     # GIVEN more candidates than there is room for WHEN drawn THEN none is wider, and the last ones can be reached
     found = at("service create --")
-    shown = Shown("service create --", found, len(found) - 1, (("a flag", ""),), form=True)
+    shown = CommandLineState("service create --", found, len(found) - 1, (("a flag", ""),), form=True)
     rows = pane_rows(shown, cells, cells - 6)
     assert all(line_width(row) <= cells for row, _ in rows)
     assert any(found[-1].text[:12] in plain(row) for row, _ in rows)
@@ -231,7 +231,7 @@ def test_rows_stay_within_their_width(cells: int) -> None:
 )
 def test_lines_with_secrets_are_not_written_down(line: str, kept: bool) -> None:
     # GIVEN a line WHEN it was run THEN the file of lines has it, or not
-    assert worth_keeping(line) is kept
+    assert is_safe_to_store(line) is kept
 
 
 @pytest.mark.parametrize(
@@ -250,10 +250,10 @@ def test_a_network_that_is_not_there_can_be_made_from_the_line(line: str) -> Non
     here = replace(here, snapshot=replace(here.snapshot, engine=engine))
 
     def makes(line: str) -> list[Suggestion]:
-        return [one for one in complete(line, len(line), here) if one.makes]
+        return [one for one in complete(line, len(line), here) if one.creates]
 
     found = complete(line, len(line), here)
-    assert (found[-1].makes, found[-1].text) == ("cache", "+ create “cache”")
+    assert (found[-1].creates, found[-1].text) == ("cache", "+ create “cache”")
     assert found[-1].insert == f"{line} "
     # AND what is there, or is to be taken off, is not made
     assert not makes(line.replace("cache", "front"))

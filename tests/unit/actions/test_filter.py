@@ -13,9 +13,9 @@ from backends.model import Container, Node, Service, Snapshot
 from backends.model.load import Load, NodeLoad
 from tests.unit.actions.support import moment, services_table, swarm
 from tests.unit.tables import tables_world
-from tui.actions.line.filter import compile_filter, fields, values_here
+from tui.actions.line.filter import available_values, compile_filter, fields
 from tui.frame.interest import interest_of
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES
 
 SNAPSHOT = swarm()
@@ -138,15 +138,15 @@ def test_no_text_raises(text: str, typing: bool) -> None:
 def test_the_values_of_a_field_are_counted_for_a_list_in_which_nothing_matches() -> None:
     spec = TABLES["tasks"]
     now = tables_world.moment()
-    rows = list(spec.rows(now.snapshot, Place("tasks")))
+    rows = list(spec.rows(now.snapshot, Location("tasks")))
     # WHEN a state is looked for that is none of tasks
-    said = values_here("web state=failing", spec, rows, now)
+    said = available_values("web state=failing", spec, rows, now)
     # THEN those that there are are said, the most frequent first
     assert said.startswith("States here: ")
     assert re.search(r"failed \d+", said)
     # AND of what is no field of the list nothing is
-    assert values_here("colour=red", spec, rows, now) == ""
-    assert values_here("state!=failing", spec, rows, now) == ""
+    assert available_values("colour=red", spec, rows, now) == ""
+    assert available_values("state!=failing", spec, rows, now) == ""
 
 
 @pytest.mark.parametrize(
@@ -169,9 +169,9 @@ def test_figures_are_compared_where_they_are_known(text: str, expected: list[str
         containers={box.id: box for box in boxes.values()}, load={"": NodeLoad(containers=loads, at=1.0)}
     )
     found = compile_filter(text, TABLES["containers"])
-    rows = TABLES["containers"].rows(snapshot, Place("containers"))
+    rows = TABLES["containers"].rows(snapshot, Location("containers"))
     assert [row.name for row in rows if found.predicate(row, moment(snapshot))] == expected
-    assert (found.error, bool(found.figures)) == ("", True)
+    assert (found.error, bool(found.metrics)) == ("", True)
 
 
 def test_a_comparison_with_no_number_says_so_and_one_of_nothing_is_a_word() -> None:
@@ -219,10 +219,10 @@ def test_used_addresses_are_compared_as_they_are_shown(text: str, expected: list
     # GIVEN networks of which some have no addresses to give out
     table, now = TABLES["networks"], tables_world.moment()
     found = compile_filter(text, table)
-    rows = table.rows(now.snapshot, Place("networks"))
+    rows = table.rows(now.snapshot, Location("networks"))
     assert [row.name for row in rows if found.predicate(row, now)] == expected
     # AND no load is read for that
-    assert not interest_of(table, Place("networks"), (), None, now.snapshot).load
+    assert not interest_of(table, Location("networks"), (), None, now.snapshot).load
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_a_part_is_one_of_the_limit(text: str, expected: list[str]) -> None:
     world = Snapshot(containers=boxes, load={"": NodeLoad(containers=loads, at=1.0)})
     top = TABLES["top"]
     found = compile_filter(text, top)
-    rows = top.rows(world, Place("top"))
+    rows = top.rows(world, Location("top"))
     assert [row.name for row in rows if found.predicate(row, moment(world))] == expected
     assert bool(found.error) == (text == "net>5%")
 
@@ -250,6 +250,6 @@ def test_a_part_is_one_of_the_limit(text: str, expected: list[str]) -> None:
 @pytest.mark.parametrize("view", ["services", "containers", "networks", "tasks"])
 def test_a_name_can_be_anchored_at_both_ends(view: str) -> None:
     table, now = TABLES[view], tables_world.moment()
-    row = table.rows(now.snapshot, Place(view))[-1]
+    row = table.rows(now.snapshot, Location(view))[-1]
     name = row.service.name if view == "services" else row.name
     assert compile_filter(f"^{name}$", table).predicate(row, now)

@@ -9,7 +9,7 @@ import pytest
 from backends.model import Key, Kind
 from tests.unit.actions.support import DB, WEB, on, services_table
 from tui.actions.docs import docs
-from tui.actions.keys.footer import MOST, footer, footer_actions
+from tui.actions.keys.footer import MAX_HINTS, footer, footer_actions
 from tui.actions.keys.help import help_page
 from tui.actions.keys.help_rows import help_groups
 from tui.actions.keys.keymap import Keymap
@@ -49,7 +49,7 @@ def test_the_footer_fits_and_has_eight_keys_at_most(view: str, width: int) -> No
     kind = next(iter(VIEWS[view].kinds), None)
     row = footer(KEYMAP, on(view=view), width, kind=kind)
     assert line_width(row) <= width
-    assert sum(style in ("strong bold", "faint") and not text.startswith(" ") for text, style in row) <= MOST + 2
+    assert sum(style in ("strong bold", "faint") and not text.startswith(" ") for text, style in row) <= MAX_HINTS + 2
 
 
 def test_what_does_not_apply_is_dimmed() -> None:

@@ -10,14 +10,14 @@ from textual.keys import _character_to_key
 
 from backends.model import Kind
 from tests.unit.actions.support import FakeUi, on, services_table
-from tui.actions.keys.keymap import Keymap, clashes, shown_in, verdict
-from tui.actions.keys.names import SIGNS, display, normal, parse_key
-from tui.actions.keys.own import MODES, is_typed
+from tui.actions.keys.keymap import Keymap, availability, clashes, shown_in
+from tui.actions.keys.modes import MODES, is_typed
+from tui.actions.keys.names import CHARACTER_KEYS, display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.spec import ActionSpec
 from tui.actions.views import VIEWS
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES
 
 EVERY = actions_for({"services": services_table()})
@@ -68,7 +68,7 @@ def test_an_action_is_described_in_words(action: object) -> None:
     assert 0 < len(found.title) <= 26
     assert found.help.endswith(".")
     assert found.help[0].isupper()
-    assert all(normal(key) == key for key in found.keys)
+    assert all(normalize_key(key) == key for key in found.keys)
     assert found.views <= set(VIEWS)
 
 
@@ -115,7 +115,7 @@ def test_what_is_no_key_is_refused(written: str) -> None:
 @pytest.mark.parametrize(("arrives", "name"), [("ctrl+@", "ctrl+space"), ("shift+n", "N"), ("ctrl+m", "enter")])
 def test_old_and_new_terminals_mean_the_same_key(arrives: str, name: str) -> None:
     # GIVEN a terminal with or without the Kitty protocol WHEN a key arrives THEN it has one name
-    assert normal(arrives) == name
+    assert normalize_key(arrives) == name
 
 
 def test_enter_means_what_the_row_is() -> None:
@@ -139,7 +139,7 @@ def test_a_key_without_a_row_says_that_there_is_none() -> None:
     # GIVEN an empty list WHEN l is pressed THEN it is logs all the same, which says why not
     action = Keymap(ACTIONS).resolve("l", view="services", kind=None)
     assert action is not None
-    assert verdict(action, on()) == "no row is under the cursor"
+    assert availability(action, on()) == "no row is under the cursor"
 
 
 def test_an_unknown_key_is_nothing() -> None:
@@ -160,7 +160,7 @@ def test_an_unknown_key_is_nothing() -> None:
 def test_a_key_that_does_nothing_says_why(key: str, view: str, kind: Kind | None, said: str) -> None:
     keymap = Keymap(actions_for(TABLES))
     assert keymap.resolve(key, view=view, kind=kind) is None
-    assert keymap.elsewhere(key, view=view, kind=kind) == said
+    assert keymap.unbound_hint(key, view=view, kind=kind) == said
 
 
 @pytest.mark.parametrize("view", TABLES)
@@ -171,13 +171,13 @@ def test_every_key_of_other_lists_answers_in_every_list(view: str) -> None:
     for kind in VIEWS[view].kinds or (None,):
         for key in keys:
             if keymap.resolve(key, view=view, kind=kind) is None:
-                assert 10 < len(keymap.elsewhere(key, view=view, kind=kind)) < 76
+                assert 10 < len(keymap.unbound_hint(key, view=view, kind=kind)) < 76
 
 
 def test_a_remapped_key_is_named_as_it_is() -> None:
     # GIVEN a user's own key for the removal THEN that one answers, and the old one is free
     keymap = Keymap(actions_for(TABLES), {"service.remove": ["X"], "network.remove": ["X"], "node.remove": ["X"]})
-    assert keymap.elsewhere("X", view="tasks", kind=Kind.TASK).startswith("remove: only for")
+    assert keymap.unbound_hint("X", view="tasks", kind=Kind.TASK).startswith("remove: only for")
 
 
 def test_an_override_moves_a_key() -> None:
@@ -250,12 +250,12 @@ def test_a_read_only_session_refuses_what_changes() -> None:
     # GIVEN a read-only session WHEN a shell is asked for THEN the reason is the session
     shell = Keymap(ACTIONS).by_id("shell")
     assert shell is not None
-    ui = FakeUi(Place("services"), readonly=True)
+    ui = FakeUi(Location("services"), readonly=True)
     context = replace(on(ui=ui), targets=(next(iter(on().snapshot.services.values())).key,))
-    assert verdict(shell, context) == "this session is read-only"
+    assert availability(shell, context) == "this session is read-only"
     # AND where a guard of the configuration is not understood, it is that
     ui.readonly = "Changes are refused because of config.toml, line 3."
-    assert verdict(shell, context) == ui.readonly
+    assert availability(shell, context) == ui.readonly
 
 
 def test_sort_keys_come_from_the_columns() -> None:
@@ -266,10 +266,10 @@ def test_sort_keys_come_from_the_columns() -> None:
     assert found.id == "sort.services.replicas"
 
 
-@pytest.mark.parametrize("sign", SIGNS)
+@pytest.mark.parametrize("sign", CHARACTER_KEYS)
 def test_signs_have_textuals_names(sign: str) -> None:
     # GIVEN a sign WHEN Textual names its key THEN we name it the same
-    assert _character_to_key(sign) == SIGNS[sign]
+    assert _character_to_key(sign) == CHARACTER_KEYS[sign]
 
 
 @pytest.mark.parametrize(
@@ -316,7 +316,7 @@ def test_no_key_of_a_page_is_one_that_is_typed_there(action: ActionSpec) -> None
         assert found.id == action.id
         # AND none of them is typed there, or the box's that it stands in
         assert not (MODES[action.mode].typed and is_typed(key))
-        assert key not in MODES[action.mode].taken
+        assert key not in MODES[action.mode].reserved
 
 
 def _first_release() -> dict[str, tuple[str, str]]:
@@ -332,7 +332,7 @@ def test_what_the_first_release_had_is_there() -> None:
     words = {word for action in ACTIONS for word in (action.verb, *action.aliases)}
     assert [word for _, typed in first.values() for word in typed.split() if word not in words] == []
     # AND newer actions give way to the user's keys
-    assert [a.id for a in ACTIONS if a.id not in first and a.keys and not a.mode and not a.later] == []
+    assert [a.id for a in ACTIONS if a.id not in first and a.keys and not a.mode and not a.low_priority] == []
 
 
 def test_a_users_key_wins_over_one_that_is_added_later() -> None:

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from backends.model import Kind
 from tests.unit.actions.support import moment, on, services_table
-from tui.actions.line.command import Command, LineContext, parse
+from tui.actions.line.command import LineContext, ParsedCommand, parse
 from tui.actions.line.filter import compile_filter
 from tui.config import keymap_of, load
-from tui.tables.own_columns import with_columns
+from tui.tables.custom_columns import with_columns
 from tui.tables.registry import TABLES
 
 
@@ -31,8 +31,8 @@ def test_an_alias_is_a_whole_line(tmp_path: Path) -> None:
     assert (problems, clashes) == ([], [])
     # WHEN it is typed with more behind it THEN all of it is the line
     context = on()
-    found = parse("shop web", LineContext(keymap, context.ui, context.snapshot, context.place))
-    assert isinstance(found, Command)
+    found = parse("shop web", LineContext(keymap, context.ui, context.snapshot, context.location))
+    assert isinstance(found, ParsedCommand)
     assert (found.action.id, found.context.arguments) == ("view.services", ("stack=shop web",))
 
 

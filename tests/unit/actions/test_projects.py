@@ -10,12 +10,12 @@ import pytest
 from backends.model import Attachment, Container, EngineInfo, Key, Kind, Snapshot
 from backends.state.projects import projects
 from tests.unit.actions.support import FakeUi, by_id, on, swarm
-from tui.actions.keys.keymap import Keymap, verdict
+from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.registry import ACTIONS
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.containers import CONTAINERS
 from tui.tables.projects import PROJECTS
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import plain
 
 BLOG = Key(Kind.PROJECT, "blog")
@@ -44,9 +44,9 @@ def pressed(key: str, snapshot: Snapshot) -> tuple[str, ...]:
     """The docker commands that a key on the project comes to."""
     action = Keymap(ACTIONS).resolve(key, view="stacks", kind=Kind.PROJECT)
     assert action is not None
-    ui = FakeUi(Place("stacks"))
+    ui = FakeUi(Location("stacks"))
     context = on(BLOG, view="stacks", snapshot=snapshot, ui=ui)
-    assert verdict(action, context) is True
+    assert availability(action, context) is True
     assert not inspect.isawaitable(action.run(context))
     ((_, lines, _, _, targets),) = ui.asked
     assert BLOG in targets
@@ -58,8 +58,8 @@ def test_a_project_is_a_row_with_its_containers() -> None:
     run = part("job", oneoff="True")
     snapshot = plain_engine(*PARTS[:2], part("web", state="exited"), run, LONE)
     # WHEN it is listed
-    (row,) = PROJECTS.rows(snapshot, Place("stacks"))
-    moment = Moment(snapshot, 1000.0)
+    (row,) = PROJECTS.rows(snapshot, Location("stacks"))
+    moment = RenderContext(snapshot, 1000.0)
     cells = {column.id: column.cell(row, moment) for column in PROJECTS.columns}
     # THEN it counts those that run, and its detail names file and services
     assert cells["name"] == "blog"
@@ -69,7 +69,7 @@ def test_a_project_is_a_row_with_its_containers() -> None:
     assert "/srv/blog.yaml" in text
     assert "app, db and web" in text
     # AND enter shows the same containers
-    inside = Place("containers", (BLOG,))
+    inside = Location("containers", (BLOG,))
     assert {one.key.id for one in CONTAINERS.rows(snapshot, inside)} == {"id-app", "id-db", "id-web"}
     assert CONTAINERS.row is not None
     assert CONTAINERS.row(snapshot, inside, LONE.key) is None

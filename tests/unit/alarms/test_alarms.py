@@ -25,9 +25,9 @@ from backends.model import (
 )
 from backends.model import SwarmMembership as Membership
 from backends.model.load import NodeLoad
-from backends.state.alarms import REST, RULES, Alarm, Alarms, follow, mute
+from backends.state.alarms import REFIRE_DELAY, RULES, Alarm, Alarms, follow, mute
 from backends.state.findings import findings
-from tui.screens.alarms import AlarmWatch
+from tui.screens.alarms import AlarmWatcher
 
 NOW = 1_700_000_000.0
 SERVICE, TASK = "com.docker.swarm.service.id", "com.docker.swarm.task.id"
@@ -69,7 +69,7 @@ class Watch:
 
     def at(self, seconds: float, snapshot: Snapshot, *events: Event) -> Alarms:
         self.state = follow(self.state, snapshot, events, NOW + seconds)
-        self.rang += [(alarm.rule, alarm.name, seconds) for alarm in self.state.rung]
+        self.rang += [(alarm.rule, alarm.name, seconds) for alarm in self.state.fired]
         return self.state
 
 
@@ -86,7 +86,7 @@ def test_it_rings_once_after_its_time_and_is_over() -> None:
     # THEN it rings once, when it was down for ten seconds, in the words of the Overview
     assert watch.rang == [("node-down", "w1", 30)]
     (alarm,) = watch.state.listed
-    assert alarm.why == findings(world("w1"), NOW)[0].sentence
+    assert alarm.why == findings(world("w1"), NOW)[0].message
     assert alarm.over is None
     # WHEN it is back THEN that stays in the list
     watch.at(60, world())
@@ -104,7 +104,7 @@ def test_what_lasts_shorter_does_not_ring() -> None:
 
 def test_it_can_ring_again_when_it_was_over_for_a_minute() -> None:
     watch = Watch()
-    for start in (20, 100, 100 + 30 + REST):
+    for start in (20, 100, 100 + 30 + REFIRE_DELAY):
         watch.at(start, world("w1"))
         watch.at(start + 10, world("w1"))
         watch.at(start + 30, world())
@@ -113,7 +113,7 @@ def test_it_can_ring_again_when_it_was_over_for_a_minute() -> None:
     assert [alarm.times for alarm in watch.state.listed] == [2, 1]
 
 
-@given(st.lists(st.integers(1, int(REST) - 1), min_size=1, max_size=40))
+@given(st.lists(st.integers(1, int(REFIRE_DELAY) - 1), min_size=1, max_size=40))
 def test_what_comes_and_goes_rings_once(pauses: list[int]) -> None:
     # GIVEN a node that is up and down, never up for a minute
     watch, second = Watch(), 20.0
@@ -130,7 +130,7 @@ def test_what_was_wrong_already_is_shown_and_does_not_ring() -> None:
     watch = Watch(world("w1"))
     watch.at(100, world("w1"))
     assert watch.rang == []
-    assert [(alarm.name, alarm.rang) for alarm in watch.state.listed] == [("w1", None)]
+    assert [(alarm.name, alarm.fired_at) for alarm in watch.state.listed] == [("w1", None)]
     # WHEN it comes back for a while and goes again THEN that is news
     watch.at(110, world())
     watch.at(300, world("w1"))
@@ -253,7 +253,7 @@ def test_muted_for_a_time() -> None:
     # WHEN it comes again within the hour, and lasts THEN it is listed, and rings when the hour is over
     watch.at(1000, world("w1"))
     watch.at(2000, world("w1"))
-    assert [alarm.rang for alarm in watch.state.listed] == [NOW + 30, None]
+    assert [alarm.fired_at for alarm in watch.state.listed] == [NOW + 30, None]
     watch.at(3601, world("w1"))
     assert [second for *_, second in watch.rang] == [30, 3601]
 
@@ -311,7 +311,7 @@ def test_what_was_wrong_already_lasts_since_it_began() -> None:
     watch.at(18, world(services={"s": service}, tasks=tasks, listed=listed))
     # THEN it counts from the oldest failure that is known, and says that there were older ones
     (alarm,) = watch.state.listed
-    assert (alarm.before, alarm.since - NOW, alarm.older) == (True, -540, True)
+    assert (alarm.preexisting, alarm.since - NOW, alarm.start_unknown) == (True, -540, True)
 
 
 def test_a_full_disk_is_not_over_while_nobody_can_read_it() -> None:
@@ -339,11 +339,11 @@ async def test_unread_alarms_are_counted_and_not_kept() -> None:
     screen = MagicMock()
     screen.toast.text = ""
     screen.toast.say.side_effect = lambda text, _: setattr(screen.toast, "text", text)
-    watch = AlarmWatch(screen)
+    watch = AlarmWatcher(screen)
     watch.state = Alarms()
     alarm = Alarm(rule="leader", about="", key=Key(Kind.NODE, ""), name="", severity="warn", why="", since=NOW)
     for n in range(20):
-        watch.tell([replace(alarm, name=f"n{n}", severity="err" if n == 10 else "warn")])
+        watch.notify([replace(alarm, name=f"n{n}", severity="err" if n == 10 else "warn")])
     assert screen.toast.text.startswith("20 alarms: n0, n1, n2 and 17 more")
     assert screen.toast.say.call_args.args[1] == "err"
     assert len(watch._unread) == 5

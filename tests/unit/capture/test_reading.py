@@ -7,10 +7,10 @@ import struct
 
 import pytest
 
-from backends.capture.reading import read, tell
-from backends.capture.wanted import Wanted
+from backends.capture.decode import describe, parse_headers
+from backends.capture.options import CaptureOptions
 from backends.fake.packets import ACK, FIN, RST, SYN, ip, tcp
-from backends.inside.on_node.capturing import wanted
+from backends.inside.on_node.capturing import build_filter
 from backends.inside.on_node.hearing import attach
 from tests.unit.capture.wire import question, udp
 
@@ -47,9 +47,9 @@ def _unreachable(about: bytes, code: int = 3, kind: int = 3, mtu: int = 0) -> by
     ],
 )
 def test_a_packet_is_told_in_words(data: bytes, said: tuple[str, str]) -> None:
-    head = read(data)
+    head = parse_headers(data)
     assert head is not None
-    assert tell(head) == said
+    assert describe(head) == said
 
 
 def test_no_cut_packet_is_an_error() -> None:
@@ -61,9 +61,9 @@ def test_no_cut_packet_is_an_error() -> None:
     whole += [_unreachable(tcp(WEB, DB, ACK)), bytes(range(256)), b"\x45" + b"\xff" * 90, b"\x60" + b"\xff" * 90]
     for data in whole:
         for length in range(len(data)):
-            head = read(data[:length])
+            head = parse_headers(data[:length])
             if head is not None:
-                tell(head)
+                describe(head)
 
 
 @pytest.mark.parametrize(
@@ -87,7 +87,7 @@ def test_the_kernel_passes_packets_of_the_port(port: int, protocol: str, data: b
     one, two = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
     with one, two:
         two.setblocking(False)
-        attach(two, wanted(port, protocol, 60))
+        attach(two, build_filter(port, protocol, 60))
         one.send(data + bytes(100))
         if passes:
             assert two.recv(1000) == (data + bytes(100))[:60]
@@ -97,9 +97,9 @@ def test_the_kernel_passes_packets_of_the_port(port: int, protocol: str, data: b
 
 
 def test_options_are_read_as_they_are_typed() -> None:
-    names, found = Wanted.read(["web", "--port=53/udp", "db", "--bytes", "200"])
-    assert (names, found) == (["web", "db"], Wanted(53, "udp", 200))
-    assert Wanted.read(str(found).split())[1] == found
+    names, found = CaptureOptions.parse(["web", "--port=53/udp", "db", "--bytes", "200"])
+    assert (names, found) == (["web", "db"], CaptureOptions(53, "udp", 200))
+    assert CaptureOptions.parse(str(found).split())[1] == found
     for words in (["--port", "0"], ["--port", "80/icmp"], ["--port", "80/"], ["--port"], ["--bytes", "20"], ["-x"]):
         with pytest.raises(ValueError, match=r"port|bytes"):
-            Wanted.read(words)
+            CaptureOptions.parse(words)

@@ -97,8 +97,8 @@ def arguments(draw: st.DrawFn, verb: Verb) -> list[str]:
         return [draw(st.sampled_from(["worker", "manager"]))]
     if verb.name == "service create":
         return [draw(name), *draw(st.lists(PRINTABLE, max_size=3))]
-    most = verb.least + 2 if verb.most is None else verb.most
-    return draw(st.lists(name, min_size=verb.least, max_size=most))
+    most = verb.min_args + 2 if verb.max_args is None else verb.max_args
+    return draw(st.lists(name, min_size=verb.min_args, max_size=most))
 
 
 def _once(names: list[str], name: str) -> list[str]:

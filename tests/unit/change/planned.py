@@ -47,7 +47,7 @@ def planned(line: str, snapshot: Snapshot | None = None, **stand_in: Any) -> Pla
     snapshot, service = snapshot or world(), copy.deepcopy(BEFORE)
     del service["TaskTemplate"]["Placement"]["Constraints"]
     engine = _InWorld(snapshot, **{"service": service, **stand_in})
-    found = asyncio.run(plan(request_of(line), snapshot, engine, around=surroundings({})))
+    found = asyncio.run(plan(request_of(line), snapshot, engine, env=surroundings({})))
     assert isinstance(found, Plan), found
     return found
 

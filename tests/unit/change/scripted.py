@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from backends.api import Json
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.plan import compile_request
 from backends.change.request import Request
@@ -78,7 +78,7 @@ OUT_OF_SEQUENCE = Conflict(
 )
 
 
-async def compiled_line(line: str, engine: StandIn, around: Surroundings | None = None) -> Compiled:
+async def compiled_line(line: str, engine: StandIn, around: CommandEnvironment | None = None) -> Compiled:
     request = parse_line(f"docker {line}")
     assert isinstance(request, Request), request
     found = await compile_request(request, engine, around or surroundings({"FILE": "s3cret"}))

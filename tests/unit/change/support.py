@@ -13,8 +13,8 @@ from typing import Any
 from urllib.parse import parse_qs, unquote
 
 from backends.api import Json
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
-from backends.change.cli.surroundings import Surroundings
 from backends.change.line import parse_words
 from backends.change.plan import compile_request
 from backends.change.request import Request
@@ -123,7 +123,7 @@ class StandIn:
         return {"UnlockKey": "SWMKEY-1-xxx"} if plain == "/swarm/unlockkey" else {}
 
 
-def surroundings(files: Mapping[str, str], api_version: str = "") -> Surroundings:
+def surroundings(files: Mapping[str, str], api_version: str = "") -> CommandEnvironment:
     """Files by name, ``FROM_ENV=yes`` in the environment, ``in`` on standard input."""
 
     def read(path: str) -> bytes:
@@ -131,7 +131,7 @@ def surroundings(files: Mapping[str, str], api_version: str = "") -> Surrounding
             raise FileNotFoundError(2, "No such file or directory")
         return files[path].encode()
 
-    return Surroundings(
+    return CommandEnvironment(
         environ={"FROM_ENV": "yes"},
         read_file=read,
         folder="/here",
@@ -142,7 +142,7 @@ def surroundings(files: Mapping[str, str], api_version: str = "") -> Surrounding
     )
 
 
-def compiled(argv: list[str], stand_in: StandIn, around: Surroundings) -> Compiled | tuple[FlagError, ...]:
+def compiled(argv: list[str], stand_in: StandIn, around: CommandEnvironment) -> Compiled | tuple[FlagError, ...]:
     """From words to requests."""
     request = parse_words(argv, around)
     if not isinstance(request, Request):

@@ -10,7 +10,7 @@ from dataclasses import replace
 import pytest
 
 from backends.change.cli.flag_error import FlagError
-from backends.change.cli.places import place_in_line
+from backends.change.cli.positions import locate_in_line
 from backends.change.line import parse_line, parse_words
 from backends.change.plan import compile_request
 from backends.change.request import Request
@@ -56,8 +56,8 @@ def test_a_broken_line(typed: str, flag: str, mark: str, sentence: str) -> None:
     assert error.flag == flag
     assert (typed[error.start : error.end] if error.start >= 0 else "") == mark
     # and it says so in one sentence, in the CLI's words where it has some
-    assert error.sentence.startswith(sentence)
-    assert "\n" not in error.sentence
+    assert error.message.startswith(sentence)
+    assert "\n" not in error.message
 
 
 @pytest.mark.parametrize(("typed", "flag", "mark", "sentence"), REFUSED, ids=[row[0] for row in REFUSED])
@@ -70,11 +70,11 @@ def test_a_line_that_is_refused_later(typed: str, flag: str, mark: str, sentence
     found = asyncio.run(compile_request(request, stand_in, around)) if isinstance(request, Request) else request
     # THEN it is refused in one sentence, at its place, with what would be right
     assert isinstance(found, tuple)
-    (error,) = place_in_line(found, typed)
+    (error,) = locate_in_line(found, typed)
     assert error.flag == flag
     assert (typed[error.start : error.end] if error.start >= 0 else "") == mark
-    assert error.sentence == sentence
-    assert "\n" not in error.sentence
+    assert error.message == sentence
+    assert "\n" not in error.message
     assert error.instead or typed.startswith("service create --env-file BAD")
     # and nothing has been changed
     assert all(method == "GET" for method, _, _ in stand_in.log)
@@ -125,4 +125,4 @@ def test_too_many_arguments_for_a_command_that_needs_none() -> None:
     assert [verb.count_error(count) for count in (0, 1)] == [None, None]
     error = verb.count_error(2)
     assert error is not None
-    assert error.sentence == "docker: 'docker volume create' requires at most 1 argument"
+    assert error.message == "docker: 'docker volume create' requires at most 1 argument"

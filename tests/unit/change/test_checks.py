@@ -9,26 +9,30 @@ from typing import Any
 import msgspec
 import pytest
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.diagnostic import Severity
 from backends.change.line import parse_line
 from backends.change.network import subnets
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
 from backends.change.plan import check
 from backends.change.request import Request
 from backends.model import EngineInfo, Kind, Snapshot, SwarmMembership
 from tests.unit.change.world import by_id, network, world
 
-ROUTES = (Route("10.77.0.0/16", "w1", "eth0"), Route("0.0.0.0/0", "w1", "eth0"), Route("192.168.7.0/24", "mgr", "eth1"))
+ROUTES = (
+    SubnetRoute("10.77.0.0/16", "w1", "eth0"),
+    SubnetRoute("0.0.0.0/0", "w1", "eth0"),
+    SubnetRoute("192.168.7.0/24", "mgr", "eth1"),
+)
 
 
 def _found(line: str, snapshot: Snapshot | None = None, api: str = "1.51", **more: Any) -> list[tuple[str, str, str]]:
     """(severity, flag, sentence) of each finding."""
     request = parse_line(f"docker {line}")
     assert isinstance(request, Request), request
-    around = Surroundings(environ={}, api_version=api)
-    found = check(request, snapshot or world(), around=around, **more)
-    return [(finding.severity.name, finding.flag, finding.sentence) for finding in found]
+    around = CommandEnvironment(environ={}, api_version=api)
+    found = check(request, snapshot or world(), env=around, **more)
+    return [(finding.severity.name, finding.flag, finding.message) for finding in found]
 
 
 @pytest.mark.parametrize(
@@ -327,20 +331,20 @@ def test_nothing_is_made_up_about_what_was_not_listed() -> None:
 
 def test_free_subnets_skip_what_is_taken_however_wide_the_pool() -> None:
     # GIVEN a pool of millions of networks, with some taken
-    used = subnets.taken(world(), ROUTES)
+    used = subnets.used_subnets(world(), ROUTES)
     # WHEN the next free ones are asked for
-    free = subnets.free(used, (("10.0.0.0/8", 24),), 3)
+    free = subnets.free_subnets(used, (("10.0.0.0/8", 24),), 3)
     # THEN they come at once, and overlap nothing
     assert free == ("10.0.3.0/24", "10.0.4.0/24", "10.0.5.0/24")
-    assert subnets.free(used, (("10.76.255.0/24", 24), ("10.77.0.0/16", 24)), 3) == ("10.76.255.0/24",)
-    assert subnets.free(used, (("172.16.0.0/12", 16),), 2) == ("172.16.0.0/16", "172.19.0.0/16")
+    assert subnets.free_subnets(used, (("10.76.255.0/24", 24), ("10.77.0.0/16", 24)), 3) == ("10.76.255.0/24",)
+    assert subnets.free_subnets(used, (("172.16.0.0/12", 16),), 2) == ("172.16.0.0/16", "172.19.0.0/16")
 
 
 def test_findings_come_worst_first() -> None:
     # WHEN there is something of each kind
     request = parse_line("docker service create --cap-add BOGUS --log-opt a=b --mount source=vol,target=/v nginx")
     assert isinstance(request, Request)
-    found = check(request, world(), around=Surroundings(environ={}))
+    found = check(request, world(), env=CommandEnvironment(environ={}))
     # THEN errors stand before warnings, and these before notes
     order = [finding.severity for finding in found]
     assert order == sorted(order, reverse=True)

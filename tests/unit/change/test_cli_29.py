@@ -68,7 +68,7 @@ def test_ignored_flags_leave_the_command(line: str, same: str) -> None:
 def test_the_value_of_an_ignored_flag_is_checked() -> None:
     errors = parse_line("docker run -a screen web")
     assert isinstance(errors, tuple)
-    assert "valid streams are" in errors[0].sentence
+    assert "valid streams are" in errors[0].message
 
 
 async def test_an_update_sets_swap_and_keeps_it_otherwise() -> None:
@@ -101,9 +101,9 @@ async def test_what_the_engine_would_refuse_or_drop_is_reported(line: str, api: 
     engine = world().engine
     assert engine is not None
     snapshot = world(engine=msgspec.structs.replace(engine, os_type="linux"))
-    result = await plan(request_of(line), snapshot, StandIn(api_version=api), around=surroundings({}, api))
+    result = await plan(request_of(line), snapshot, StandIn(api_version=api), env=surroundings({}, api))
     assert isinstance(result, Plan)
-    assert any(message in finding.sentence for finding in result.findings)
+    assert any(message in finding.message for finding in result.findings)
 
 
 async def test_an_old_engine_gets_further_networks_before_the_start() -> None:
@@ -122,7 +122,7 @@ async def test_a_container_that_lacks_a_network_is_not_started(verb: str) -> Non
     engine.reads["/containers/c0ffee/json"] = {"Name": "/half"}
     outcome = await send(await compiled_line(f"{verb} --network b --network a web", engine), engine, clock=NoWait())
     assert (outcome.state, len(engine.sent)) == (OutcomeState.REFUSED, 2)
-    assert "The container half was created and stays" in outcome.sentence
+    assert "The container half was created and stays" in outcome.message
 
 
 async def test_the_id_file_is_written_even_if_the_start_fails(tmp_path: Path) -> None:
@@ -147,4 +147,4 @@ def test_an_id_file_that_cannot_be_created_is_refused(tmp_path: Path, name: str,
     (tmp_path / "link").symlink_to("nowhere")
     result = compiled(["docker", "create", "--cidfile", str(tmp_path / name), "web"], StandIn(), surroundings({}))
     assert not isinstance(result, Compiled)
-    assert message in result[0].sentence
+    assert message in result[0].message

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from backends.change.cli.surroundings import Surroundings
-from backends.change.container.again import as_run, unexpressed
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.container.reconstruct import as_run, unreproduced_fields
 from backends.change.container.run_compile import new_container
 from backends.change.container.run_requests import ContainerRun
 from backends.change.line import parse_line, render
@@ -16,7 +16,7 @@ def inspected(line: str) -> Spec:
     """Returns what an engine says of the container of a command line."""
     request = parse_line(line)
     assert isinstance(request, ContainerRun), request
-    config = new_container(request, Surroundings(environ={}))
+    config = new_container(request, CommandEnvironment(environ={}))
     host, networks = config.pop("HostConfig"), config.pop("NetworkingConfig")["EndpointsConfig"]
     return {"Id": "c" * 64, "Config": config, "HostConfig": host, "NetworkSettings": {"Networks": networks}}
 
@@ -39,7 +39,7 @@ def test_a_container_round_trips(arguments: str) -> None:
     container = inspected(f"docker run {arguments}")
     request = as_run(container, {}, addressed=["a"])
     assert inspected(render(request)) == container
-    assert unexpressed(container, request) == ()
+    assert unreproduced_fields(container, request) == ()
 
 
 def test_what_image_engine_and_compose_add_is_left_out() -> None:
@@ -61,7 +61,7 @@ def test_what_no_flag_expresses_is_named() -> None:
     container = inspected("docker run img")
     container["HostConfig"] |= {"SecurityOpt": ['seccomp={"defaultAction":"SCMP_ACT_LOG"}'], "KernelMemoryTCP": 9}
     container["Config"]["Healthcheck"] = {"Test": ["CMD", "/probe"]}
-    names = unexpressed(container, as_run(container, {}))
+    names = unreproduced_fields(container, as_run(container, {}))
     assert names == ("SecurityOpt", "KernelMemoryTCP", "health check without a shell")
 
 
@@ -86,14 +86,14 @@ def test_a_mac_address_is_written_or_named() -> None:
     container["Config"]["MacAddress"] = mac
     request = as_run(container, {}, mac_address=True)
     assert f"--mac-address {mac}" in render(request)
-    assert unexpressed(container, request) == ()
-    assert unexpressed(container, as_run(container, {})) == (f"MAC address {mac}",)
+    assert unreproduced_fields(container, request) == ()
+    assert unreproduced_fields(container, as_run(container, {})) == (f"MAC address {mac}",)
 
 
 def test_what_an_endpoint_loses_is_named() -> None:
     networks = "--network name=a,ip=10.0.0.5 --network name=b,mac-address=92:d0:c6:0a:29:33,gw-priority=1"
     container = inspected(f"docker run {networks} img")
-    assert unexpressed(container, as_run(container, {})) == (
+    assert unreproduced_fields(container, as_run(container, {})) == (
         "address 10.0.0.5 on a",
         "MAC address 92:d0:c6:0a:29:33 on b (if it was set)",
         "gateway priority on b",

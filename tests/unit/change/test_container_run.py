@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from backends.change.line import parse_line, render
-from backends.change.plan import Verdict
+from backends.change.plan import ConfirmationLevel
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
 from backends.change.spec import nested
@@ -43,7 +43,7 @@ async def test_a_container_that_does_not_start_stays_and_is_named() -> None:
     assert outcome.state is OutcomeState.REFUSED
     assert outcome.finding is not None
     assert outcome.finding.flag == "publish"
-    assert "The container happy_payne was created and stays" in outcome.sentence
+    assert "The container happy_payne was created and stays" in outcome.message
 
 
 async def test_nothing_is_started_where_nothing_was_made() -> None:
@@ -59,8 +59,8 @@ def test_it_only_adds_and_can_be_taken_back() -> None:
     # WHEN a terminal is asked for, as in most examples
     found = planned("run -it --name tools busybox")
     # THEN nothing is to be confirmed, and the plan tells how to get into it
-    assert found.verdict is Verdict.DO
-    assert "x on its row opens a shell in it" in found.sentence
+    assert found.verdict is ConfirmationLevel.DO
+    assert "x on its row opens a shell in it" in found.message
     assert undo_line(found) == "docker rm --force --volumes tools"
     assert found.command == "docker run --detach --name tools --interactive --tty busybox"
 

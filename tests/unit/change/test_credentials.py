@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from backends.change.cli.credentials import ANONYMOUS, registry_auth
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
-from backends.change.cli.surroundings import Surroundings
 from backends.change.line import parse_line
 from backends.change.plan import compile_request
 from backends.change.request import Request
@@ -118,9 +118,9 @@ async def test_credentials_that_cannot_be_read_are_not_sent_as_none(
     _kept(tmp_path, monkeypatch, config, helper)
     request = parse_line("service create --with-registry-auth reg.example/web")
     assert isinstance(request, Request)
-    refused = await compile_request(request, StandIn(), Surroundings({}))
+    refused = await compile_request(request, StandIn(), CommandEnvironment({}))
     assert not isinstance(refused, Compiled)
-    assert re.search(said, refused[0].sentence)
+    assert re.search(said, refused[0].message)
     assert refused[0].flag == "with-registry-auth"
 
 
@@ -159,7 +159,7 @@ async def test_credentials_are_sent_where_they_are_asked_for(line: str, sent: bo
         asked.append(image)
         return "c2VjcmV0"
 
-    compiled = await compile_request(request, StandIn(), Surroundings({}, credentials=credentials))
+    compiled = await compile_request(request, StandIn(), CommandEnvironment({}, credentials=credentials))
     # THEN they are in the header of the write if the line says so, and never in what is shown
     assert isinstance(compiled, Compiled)
     (write,) = compiled.writes

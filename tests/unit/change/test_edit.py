@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 
 from backends.change.line import parse_line, parse_words, render, rendered_words
 from backends.change.plan import compile_request
-from backends.change.service.changes import changed_values, changes, restarts
-from backends.change.service.edit import as_create, unexpressed, update_of
+from backends.change.plan_summary import Effect
+from backends.change.service.changes import changed_values, changes, strongest_effect
+from backends.change.service.edit import as_create, unreproduced_fields, update_of
 from backends.change.service.requests import ServiceCreate, ServiceUpdate
 from backends.change.steps import Compiled
-from backends.change.story import Effect
 from backends.change.verbs import verb_for
 from tests.unit.change.lines import lines
 from tests.unit.change.support import StandIn, recordings, surroundings
@@ -123,7 +123,7 @@ def test_what_no_flag_names_stays_untouched() -> None:
     after = _updated(before, request)
     # THEN nothing else differs, and no task restarts
     assert after == {**before, "Labels": {"tier": "front", "x": "1"}}
-    assert restarts(changes(before, after)) is Effect.NONE
+    assert strongest_effect(changes(before, after)) is Effect.NONE
 
 
 @pytest.mark.parametrize(
@@ -152,7 +152,7 @@ def test_each_changed_value_says_whether_tasks_restart(line: str, effect: Effect
     request = parse_line(f"docker service update {line} web")
     assert isinstance(request, ServiceUpdate)
     # THEN the table says what happens to its tasks
-    assert restarts(changes(BEFORE, _updated(BEFORE, request))) is effect
+    assert strongest_effect(changes(BEFORE, _updated(BEFORE, request))) is effect
 
 
 def test_a_duplicate_keeps_all_but_the_digest() -> None:
@@ -162,7 +162,7 @@ def test_a_duplicate_keeps_all_but_the_digest() -> None:
     assert request.image == "web:1"
     assert request.options.values("network") == ("front",)
     assert request.options.values("publish") == ("8080:80",)
-    assert unexpressed(BEFORE, NAMES) == ()
+    assert unreproduced_fields(BEFORE, NAMES) == ()
 
 
 def test_a_duplicate_says_what_it_would_lose() -> None:
@@ -170,7 +170,7 @@ def test_a_duplicate_says_what_it_would_lose() -> None:
     before = copy.deepcopy(BEFORE)
     before["TaskTemplate"]["ContainerSpec"]["Privileges"] = {"NoNewPrivileges": True}
     # THEN that is named
-    assert unexpressed(before, NAMES) == (("TaskTemplate", "ContainerSpec", "Privileges", "NoNewPrivileges"),)
+    assert unreproduced_fields(before, NAMES) == (("TaskTemplate", "ContainerSpec", "Privileges", "NoNewPrivileges"),)
 
 
 @pytest.mark.parametrize(
@@ -210,7 +210,7 @@ def test_ports_that_would_go_along_are_said() -> None:
     found = update_of("web", before, ServiceCreate(image=form.image, command=form.command, options=options), NAMES)
     # THEN the other one is named
     assert isinstance(found, tuple)
-    assert "8080:80 would go with 8081:80" in found[0].sentence
+    assert "8080:80 would go with 8081:80" in found[0].message
 
 
 def test_what_follows_from_a_change_is_not_named() -> None:
@@ -225,4 +225,4 @@ def test_what_follows_from_a_change_is_not_named() -> None:
     }
     # THEN the image and the variable are named
     values = changed_values(changes(old, new), {})
-    assert [value.sentence for value in values] == ["image: a:1 → a:2.", "env ForceUpdate: 1 → 2."]
+    assert [value.message for value in values] == ["image: a:1 → a:2.", "env ForceUpdate: 1 → 2."]

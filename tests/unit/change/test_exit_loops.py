@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from backends.change.service.convergence import Progress, Watch, judge
+from backends.change.service.convergence import ConvergenceState, Watch, evaluate_convergence
 from backends.model import Healthcheck, Mode, RestartPolicy, Task, UpdateStatus
 from backends.state.service_health import EXIT_LOOP_FIX
 from tests.unit.change.test_true_success import CREATE, _ended, _health, _world
@@ -24,10 +24,10 @@ def _runs(exits: int = 3, cycle: float = 6.0, age: float = 1.0, state: str = "re
 @pytest.mark.parametrize("restart", [RestartPolicy(), RestartPolicy(delay=0), RestartPolicy(max_attempts=100)])
 def test_repeated_quick_exits_are_a_failure(state: str, restart: RestartPolicy) -> None:
     snapshot = _world(*_runs(state=state), replicas=1, restart=restart)
-    standing, health = judge(CREATE, snapshot, elapsed=20.0, steady=20.0), _health(snapshot)
-    assert (standing.progress, standing.hint) == (Progress.FAILED, EXIT_LOOP_FIX)
+    standing, health = evaluate_convergence(CREATE, snapshot, elapsed=20.0, steady=20.0), _health(snapshot)
+    assert (standing.progress, standing.hint) == (ConvergenceState.FAILED, EXIT_LOOP_FIX)
     assert (health.word, health.error, health.until) == ("failing", EXIT_LOOP_FIX, NOW + 14 + restart.delay)
-    assert all("slot 1 has exited with 0" in text for text in (standing.sentence, health.reason))
+    assert all("slot 1 has exited with 0" in text for text in (standing.message, health.reason))
 
 
 def test_a_global_service_loops_on_a_node() -> None:
@@ -50,13 +50,13 @@ def test_a_global_service_loops_on_a_node() -> None:
 def test_exits_that_are_no_loop(tasks: list[Task], service: dict[str, Any]) -> None:
     snapshot = _world(*tasks, replicas=1, **service)
     assert _health(snapshot).word != "failing"
-    assert judge(CREATE, snapshot, elapsed=20.0).progress is not Progress.FAILED
+    assert evaluate_convergence(CREATE, snapshot, elapsed=20.0).progress is not ConvergenceState.FAILED
 
 
 @pytest.mark.parametrize("state", ["ready", "starting"])
 def test_a_service_with_a_long_restart_delay_is_complete_between_its_runs(state: str) -> None:
     snapshot = _world(*_runs(cycle=61, state=state), replicas=1, restart=RestartPolicy(delay=60))
-    assert judge(CREATE, snapshot, elapsed=4.0).progress is Progress.CONVERGED
+    assert evaluate_convergence(CREATE, snapshot, elapsed=4.0).progress is ConvergenceState.CONVERGED
     assert _health(snapshot).word == "complete"
 
 
@@ -75,14 +75,17 @@ def test_a_scheduled_service_whose_last_run_failed_is_failing() -> None:
 @pytest.mark.parametrize("state", ["paused", "rollback_completed"])
 def test_an_update_that_stopped_at_an_exit_says_so(state: str) -> None:
     snapshot = _world(*_runs(exits=1), replicas=1, update=UpdateStatus(state=state, started=NOW - 10))
-    standing = judge(Watch("s-web", True, frozenset(), 0.0, version=8), snapshot)
-    assert (standing.progress.ended, "exited with 0" in standing.sentence, standing.hint) == (True, True, EXIT_LOOP_FIX)
+    standing = evaluate_convergence(Watch("s-web", True, frozenset(), 0.0, version=8), snapshot)
+    assert (standing.progress.ended, "exited with 0" in standing.message, standing.hint) == (True, True, EXIT_LOOP_FIX)
 
 
 def test_a_task_with_a_health_check_may_have_exited_because_it_was_stopped() -> None:
     status, check = UpdateStatus(state="rollback_completed", started=NOW - 10), Healthcheck(test=("CMD", "false"))
     snapshot = _world(*_runs(exits=1), replicas=1, update=status, healthcheck=check)
-    assert "failed its health check, or exited" in judge(Watch("s-web", True, frozenset(), 0.0), snapshot).sentence
+    assert (
+        "failed its health check, or exited"
+        in evaluate_convergence(Watch("s-web", True, frozenset(), 0.0), snapshot).message
+    )
 
 
 @pytest.mark.parametrize("end", ["failed", "complete"])
@@ -91,7 +94,7 @@ def test_a_rollout_that_completed_over_a_dying_task_is_watched_further(state: st
     watch = Watch("s-web", True, frozenset(), 0.0, rolling_back=state != "completed", version=8)
     tasks = _ended("first", 1, end, created=NOW - 9), task("second", "s-web", 1, "mgr", created=NOW - 1)
     snapshot = _world(*tasks, replicas=1, update=UpdateStatus(state=state, started=NOW - 10))
-    assert judge(watch, snapshot, steady=1.0).progress is Progress.WORKING
-    standing = judge(watch, snapshot, steady=6.0)
-    assert standing.progress is Progress.CONVERGED
+    assert evaluate_convergence(watch, snapshot, steady=1.0).progress is ConvergenceState.WORKING
+    standing = evaluate_convergence(watch, snapshot, steady=6.0)
+    assert standing.progress is ConvergenceState.CONVERGED
     assert standing.note == ("1 new task of web failed first: exit (1)" if end == "failed" else "")

@@ -19,7 +19,7 @@ from backends.change.line import parse_line, redacted_line
 from backends.change.plan import Plan, plan
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
-from backends.change.run.journal import Ending, Journal, JournalEntry, begun
+from backends.change.run.journal import Ending, Journal, JournalEntry, new_entry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.steps import ApiCall
@@ -122,8 +122,8 @@ def test_a_journal_of_the_first_format_is_read_whole_and_gone_on_with(tmp_path: 
     assert json.loads(path.read_bytes().splitlines()[-1])["format"] == 2
     # and where it was is known of ours alone
     here, there = _known("s1", "e1"), _known("s2", "e1")
-    assert [one.made_in(here) for one in (old, new)] == [None, True]
-    assert [one.made_in(there) for one in (old, new)] == [None, False]
+    assert [one.belongs_to(here) for one in (old, new)] == [None, True]
+    assert [one.belongs_to(there) for one in (old, new)] == [None, False]
 
 
 def _known(swarm: str, engine: str) -> Snapshot:
@@ -133,11 +133,13 @@ def _known(swarm: str, engine: str) -> Snapshot:
 def test_a_plain_engine_is_told_by_its_own_id() -> None:
     # GIVEN a change on a plain engine, which became the first manager of a swarm later
     entry = JournalEntry(1.0, "lab", "docker network create x", "done", engine="e1")
-    assert entry.made_in(_known("", "e1"))
-    assert entry.made_in(_known("s1", "e1"))
-    assert entry.made_in(_known("", "e2")) is False
+    assert entry.belongs_to(_known("", "e1"))
+    assert entry.belongs_to(_known("s1", "e1"))
+    assert entry.belongs_to(_known("", "e2")) is False
     # THEN another manager of the same swarm counts as the same place for what was done in that swarm
-    assert JournalEntry(1.0, "lab", "docker service rm x", "done", swarm="s1", engine="e1").made_in(_known("s1", "e2"))
+    assert JournalEntry(1.0, "lab", "docker service rm x", "done", swarm="s1", engine="e1").belongs_to(
+        _known("s1", "e2")
+    )
 
 
 def test_half_a_line_takes_no_other_with_it(tmp_path: Path) -> None:
@@ -172,7 +174,7 @@ def test_a_line_that_does_not_fit_is_noticed_and_leaves_nothing(tmp_path: Path, 
 
 def test_a_full_file_is_put_aside_and_stays_readable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN files that are full after some lines
-    monkeypatch.setattr("backends.change.run.journal._FULL", 1000)
+    monkeypatch.setattr("backends.change.run.journal._MAX_SIZE", 1000)
     journal = Journal(tmp_path / "journal.jsonl")
     # WHEN more is written
     for i in range(40):
@@ -193,7 +195,7 @@ def _write_many(path: Path, who: int) -> None:
 
 def test_several_that_write_at_once_lose_no_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN files that are full soon
-    monkeypatch.setattr("backends.change.run.journal._FULL", 4000)
+    monkeypatch.setattr("backends.change.run.journal._MAX_SIZE", 4000)
     path = tmp_path / "journal.jsonl"
     # WHEN four processes write at once
     fork = multiprocessing.get_context("fork")
@@ -210,7 +212,7 @@ def test_several_that_write_at_once_lose_no_line(tmp_path: Path, monkeypatch: py
 async def _planned(line: str, engine: StandIn) -> Plan:
     request = parse_line(f"docker {line}")
     assert isinstance(request, Request)
-    found = await plan(request, world(), engine, around=surroundings({}))
+    found = await plan(request, world(), engine, env=surroundings({}))
     assert isinstance(found, Plan)
     return found
 
@@ -219,8 +221,8 @@ async def perform(made: Plan, engine: StandIn, journal: Journal, *, override: bo
     clock = NoWait()
     cluster: Any = SimpleNamespace(engine=engine, snapshot=world())
     changer = Changer(cluster, journal, "prod", clock=clock, now=clock.time)
-    prepared = Prepared(made, world(), begun(made.request, "prod", clock.time()))
-    return await changer.take(prepared, override=override)
+    prepared = Prepared(made, world(), new_entry(made.request, "prod", clock.time()))
+    return await changer.submit(prepared, override=override)
 
 
 async def test_what_is_done_is_written_down(tmp_path: Path) -> None:
@@ -233,7 +235,7 @@ async def test_what_is_done_is_written_down(tmp_path: Path) -> None:
     line = f"docker service create --name new --env 'KEY={HIDDEN}' nginx"
     assert (entry.time, entry.context, entry.line) == (1000.0, "prod", line)
     # a new service was taken; nobody has watched here whether it runs
-    assert (entry.outcome, entry.detail) == (Ending.TAKEN, "Done.")
+    assert (entry.outcome, entry.detail) == (Ending.ACCEPTED, "Done.")
 
 
 async def test_a_change_that_killed_us_is_written_down(tmp_path: Path) -> None:
@@ -270,7 +272,7 @@ async def test_a_read_only_session_is_written_down_as_refused(tmp_path: Path) ->
     made = await _planned("service rm web", engine)
     assert made.compiled is not None
     with pytest.raises(ReadOnly):
-        await send(made.compiled, engine, readonly=True, journal=journal, entry=begun(made.request, "prod", 1.0))
+        await send(made.compiled, engine, readonly=True, journal=journal, entry=new_entry(made.request, "prod", 1.0))
     # THEN nothing was sent, and the try is in the journal
     assert engine.sent == []
     assert journal.tail()[0].outcome == "refused"

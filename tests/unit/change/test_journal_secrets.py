@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from dataclasses import asdict
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line, redacted_line
 from backends.change.plan import preview
 from backends.change.request import Request
@@ -41,7 +41,7 @@ LINES = (
 def test_a_line_whose_password_was_hidden_is_not_sent() -> None:
     line = redacted_line(parse_line("run --entrypoint redis-cli nginx:1.27 -a LEAK ping"))
     assert line.endswith("-a '***' ping")  # a shell would expand it without the quotes
-    assert [error.sentence for error in preview(parse_line(line), EMPTY).errors] == [
+    assert [error.message for error in preview(parse_line(line), EMPTY).errors] == [
         "The secret was left out: type it in place of ***."
     ]
 
@@ -51,7 +51,7 @@ def test_old_arguments_are_hidden_by_the_stored_entrypoint() -> None:
         {"TaskTemplate": {"ContainerSpec": {"Command": ["redis-cli"], "Args": ["-a", "LEAK", last]}}} for last in "ab"
     )
     (changed,) = changed_values(changes(*specs), {})
-    assert changed.sentence.endswith("-a *** a → -a *** b.")
+    assert changed.message.endswith("-a *** a → -a *** b.")
 
 
 async def test_entries_and_requests_have_no_secrets() -> None:
@@ -64,13 +64,13 @@ async def test_entries_and_requests_have_no_secrets() -> None:
             for line in LINES:
                 request = parse_line(line)
                 assert isinstance(request, Request), request
-                prepared = await changer.prepare(request, Surroundings(environ={}), meant=())
+                prepared = await changer.prepare(request, CommandEnvironment(environ={}), expected=())
                 assert isinstance(prepared, Prepared), prepared
                 plan = prepared.plan
                 fields = {
                     **asdict(prepared.entry),
                     "requests": plan.requests,
-                    "plan": (plan.lines, plan.facts, plan.warned),
+                    "plan": (plan.lines, plan.facts, plan.all_warnings),
                 }
                 leaks += [(name, value) for name, value in fields.items() if "LEAK" in json.dumps(value)]
             assert leaks == []

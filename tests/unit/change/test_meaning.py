@@ -10,7 +10,7 @@ from msgspec.structs import replace as changed
 
 from backends.model import Container, Snapshot
 from tests.unit.change.world import by_id, network, world
-from tui.actions.changing import meaning
+from tui.actions.changing import preview_line
 
 
 @pytest.mark.parametrize(
@@ -47,13 +47,13 @@ from tui.actions.changing import meaning
 )
 def test_a_line_says_what_it_would_do(line: str, text: str) -> None:
     # WHEN a line is typed THEN its plan stands above it, and how much will be asked
-    found = meaning(line, world())
-    assert (found.text, found.wrong) == (text, False)
+    found = preview_line(line, world())
+    assert (found.text, found.invalid) == (text, False)
 
 
 def test_secrets_are_not_told_back() -> None:
     # THEN
-    found = meaning("docker service update --env-add DB_PASSWORD=hunter2 web", world())
+    found = preview_line("docker service update --env-add DB_PASSWORD=hunter2 web", world())
     assert "hunter2" not in found.text
     assert "DB_PASSWORD=***" in found.text
 
@@ -76,23 +76,23 @@ def test_secrets_are_not_told_back() -> None:
 )
 def test_what_cannot_work_is_said_at_its_place(line: str, text: str, mark: str) -> None:
     # WHEN a line cannot work
-    found = meaning(line, world())
+    found = preview_line(line, world())
     # THEN it is wrong, with what would be right, and where
-    assert found.wrong
+    assert found.invalid
     assert found.text.startswith(text)
     assert mark in line[found.start : found.end]
 
 
 def test_what_is_not_known_yet_is_asked_of_the_engine() -> None:
     # GIVEN nothing of the swarm listed yet
-    found = meaning("docker service scale web=5", Snapshot())
+    found = preview_line("docker service scale web=5", Snapshot())
     # THEN no name is said to be missing
-    assert (found.text, found.wrong) == ("The engine is asked first what it does.", False)
+    assert (found.text, found.invalid) == ("The engine is asked first what it does.", False)
 
 
 def test_the_fatal_is_told_before_it_is_asked() -> None:
     # THEN
-    found = meaning("docker node demote mgr", world())
+    found = preview_line("docker node demote mgr", world())
     assert "the swarm would be gone" in found.text
     assert found.text.endswith("Is refused until its name is typed.")
 
@@ -127,6 +127,6 @@ def test_a_name_that_several_have_is_none_and_each_id_is_told(line: str, text: s
         services=MappingProxyType({**known.services, **by_id(*services)}),
     )
     # WHEN a line names them THEN neither is meant, and the sentence has the ID of each
-    found = meaning(f"docker {line}", known)
-    assert found.wrong
+    found = preview_line(f"docker {line}", known)
+    assert found.invalid
     assert found.text.startswith(text)

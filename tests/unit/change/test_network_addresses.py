@@ -7,9 +7,15 @@ from types import MappingProxyType
 
 import pytest
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
-from backends.change.network.addresses import choices, far_address, free_addresses, holders_of_addresses, room
+from backends.change.network.addresses import (
+    choices,
+    describe_capacity,
+    far_address,
+    free_addresses,
+    holders_of_addresses,
+)
 from backends.change.network.driver_options import OPTIONS, option_of, value_problem
 from backends.change.plan import check
 from backends.change.request import Request
@@ -63,7 +69,7 @@ def test_each_address_says_who_has_it() -> None:
     # THEN free ones are the others, network and broadcast address left out
     assert free_addresses(app, snapshot, 4, 2) == ("10.0.1.7", "10.0.1.8")
     assert far_address(app, snapshot) == "10.0.1.200"
-    assert room(app, snapshot).endswith("free")
+    assert describe_capacity(app, snapshot).endswith("free")
 
 
 def test_what_is_typed_narrows_what_is_offered_and_a_held_one_says_whose_it_is() -> None:
@@ -71,7 +77,7 @@ def test_what_is_typed_narrows_what_is_offered_and_a_held_one_says_whose_it_is()
     app = snapshot.networks["n-app"]
 
     def offered(typed: str) -> list[tuple[str, str]]:
-        return [(c.address, c.words) for c in choices(app, snapshot, typed)]
+        return [(c.address, c.description) for c in choices(app, snapshot, typed)]
 
     assert offered("10.0.1.") == [
         ("10.0.1.7", "the next free one"),
@@ -101,8 +107,8 @@ def test_ranges_and_ipv6_are_kept_to() -> None:
 def _found(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
     request = parse_line(f"docker network {line}")
     assert isinstance(request, Request), request
-    found = check(request, snapshot, around=Surroundings(environ={}))
-    return [(f.severity.name, f.flag, f.sentence, f.instead) for f in found]
+    found = check(request, snapshot, env=CommandEnvironment(environ={}))
+    return [(f.severity.name, f.flag, f.message, f.instead) for f in found]
 
 
 @pytest.mark.parametrize(

@@ -11,11 +11,11 @@ import pytest
 
 from backends.api import Cluster
 from backends.change.network import subnets
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
 from backends.errors import Unreachable
 from backends.model import Link, LinkState
-from backends.routes import KnownRoutes, RouteBook, read_here
-from backends.routes_text import Interface, RouteLine, Told, sections, told
+from backends.routes import KnownRoutes, RouteCache, read_local
+from backends.routes_text import HostInterface, RouteLine, RouteTable, parse_routes, sections
 from tests.tui.stage import FakeCluster
 from tests.unit.change.world import by_id, network, node, world
 
@@ -58,7 +58,7 @@ LIST = "".join(f"== {name}\n{text}" for name, text in FILES.items())
 
 def test_routes_and_interfaces_are_read_from_the_kernels_texts() -> None:
     # WHEN what a machine answers to the one command is read
-    found = told(sections(LIST))
+    found = parse_routes(sections(LIST))
     # THEN default, loopback, link-local and rejected routes are left out, and the way out is known
     assert found.routes == (
         RouteLine("10.20.0.0/16", "eth0"),
@@ -66,12 +66,12 @@ def test_routes_and_interfaces_are_read_from_the_kernels_texts() -> None:
         RouteLine("192.168.40.0/22", "vpn0", direct=False),
         RouteLine("fd00::/64", "eth0"),
     )
-    assert found.way_out == "eth0"
+    assert found.default_interface == "eth0"
     # THEN interfaces have their addresses with the length of their route
     assert found.interfaces == (
-        Interface("eth0", ("10.20.0.11/16", "fd00::2/64"), 1450),
-        Interface("vpn0", (), 0, up=False),
-        Interface("docker0", ("172.17.0.1/16",), 0),
+        HostInterface("eth0", ("10.20.0.11/16", "fd00::2/64"), 1450),
+        HostInterface("vpn0", (), 0, up=False),
+        HostInterface("docker0", ("172.17.0.1/16",), 0),
     )
 
 
@@ -79,14 +79,14 @@ def test_numbers_written_by_a_big_endian_kernel_are_read_as_well() -> None:
     # GIVEN the same route as s390x writes it
     row = "Iface\tDestination\tGateway\tFlags\tR\tU\tM\tMask\neth0\t0A140000\t00000000\t0001\t0\t0\t0\tFFFF0000\n"
     # WHEN it is read THEN it is the same route
-    assert told({"route": row}).routes == (RouteLine("10.20.0.0/16", "eth0"),)
+    assert parse_routes({"route": row}).routes == (RouteLine("10.20.0.0/16", "eth0"),)
 
 
 @pytest.mark.parametrize(
     "text", ["", "== route\n", "nonsense", "== route\nx\ty\n== ipv6_route\nzz 40 0 0 0 0 0 0 g eth0"]
 )
 def test_texts_that_make_no_sense_are_no_routes(text: str) -> None:
-    assert told(sections(text)).routes == ()
+    assert parse_routes(sections(text)).routes == ()
 
 
 def test_this_machine_is_read_from_its_files(tmp_path: Path) -> None:
@@ -97,11 +97,11 @@ def test_this_machine_is_read_from_its_files(tmp_path: Path) -> None:
         (tmp_path / "proc/net" / name).write_text(FILES[name])
     (tmp_path / "sys/class/net/eth0/mtu").write_text("9000\n")
     # WHEN it is read THEN it is what the command tells of another one
-    found = read_here(tmp_path)
-    assert found.routes == told(FILES).routes
+    found = read_local(tmp_path)
+    assert found.routes == parse_routes(FILES).routes
     assert next(i for i in found.interfaces if i.name == "eth0").mtu == 9000
     # WHEN nothing can be read THEN there is nothing
-    assert read_here(tmp_path / "nowhere") == Told()
+    assert read_local(tmp_path / "nowhere") == RouteTable()
 
 
 class Machines:
@@ -133,17 +133,17 @@ class At:
         return self.now
 
 
-def _book(answers: dict[str, str | Exception | None], **more: Any) -> tuple[RouteBook, Machines, At]:
+def _book(answers: dict[str, str | Exception | None], **more: Any) -> tuple[RouteCache, Machines, At]:
     nodes = by_id(node("mgr", manager=True), node("w1"), node("w2"), node("w3"), node("w4", state="down"), node("w5"))
     denied = Link(endpoint="ssh://w5", state=LinkState.DENIED, problem="Its host key has changed.")
     cluster = FakeCluster(replace(world(nodes=nodes), links={"w5": denied}))
     cluster.engine = cast(Any, type("Local", (), {"endpoint": more.pop("endpoint", "unix:///var/run/docker.sock")})())
     machines, clock = Machines(answers), At()
     cluster.nodes = cast(Any, machines)
-    book = RouteBook(
+    book = RouteCache(
         cast(Cluster, cluster),
         clock=clock,
-        here=lambda: Told((RouteLine("10.20.0.0/16", "eth0"),), (Interface("eth0"),), "eth0"),
+        local=lambda: RouteTable((RouteLine("10.20.0.0/16", "eth0"),), (HostInterface("eth0"),), "eth0"),
         host=lambda: more.pop("host", "mgr"),
         limit=0.05,
     )
@@ -154,8 +154,8 @@ async def test_every_node_is_asked_once_a_minute_and_who_was_not_is_named_with_w
     # GIVEN nodes that answer, refuse, say nothing, are down, and are known not to be reached
     book, machines, clock = _book({"w1": LIST, "w2": Unreachable("w2: sshd is not there."), "w3": None})
     # WHEN routes are asked for, by two at once
-    assert book.seen == KnownRoutes()
-    seen, same = await asyncio.gather(book.look(), book.look())
+    assert book.cached == KnownRoutes()
+    seen, same = await asyncio.gather(book.fetch(), book.fetch())
     # THEN each node was asked once, and those that told nothing are named
     assert same is seen
     assert sorted(machines.asked) == ["w1", "w2", "w3"]
@@ -166,14 +166,14 @@ async def test_every_node_is_asked_once_a_minute_and_who_was_not_is_named_with_w
         "w4": "down, not asked",
         "w5": "not asked: its host key has changed",
     }
-    assert Route("192.168.40.0/22", "w1", "vpn0", "w1", direct=False) in seen.routes
+    assert SubnetRoute("192.168.40.0/22", "w1", "vpn0", "w1", direct=False) in seen.routes
     # WHEN they are asked for again within a minute THEN nobody is asked
     clock.now += 59
-    assert await book.look() is seen
+    assert await book.fetch() is seen
     assert len(machines.asked) == 3
     # WHEN a minute is over THEN they are asked anew
     clock.now += 2
-    assert await book.look() is not seen
+    assert await book.fetch() is not seen
     assert len(machines.asked) == 6
 
 
@@ -188,19 +188,19 @@ async def test_this_machine_is_not_taken_for_the_engines_where_it_is_another(mor
     # GIVEN an engine that is not on this machine
     book, _, _ = _book({"w1": LIST, "w2": LIST, "w3": LIST}, **more)
     # WHEN routes are asked for THEN its own are not those of this machine
-    seen = await book.look()
+    seen = await book.fetch()
     assert dict(seen.missing)["mgr"] == why
     assert seen.machine("mgr") is None
 
 
 def test_the_same_route_of_many_nodes_is_told_once_and_the_engines_own_not_at_all() -> None:
     # GIVEN a route that all nodes have, and those of the engine's own bridges
-    routes = [Route("10.20.0.0/16", n, "eth0", n) for n in ("mgr", "w1", "w2")]
-    routes += [Route("172.18.0.0/16", "mgr", "br-1", "mgr"), Route("172.18.0.0/16", "w1", "eth1", "w1")]
+    routes = [SubnetRoute("10.20.0.0/16", n, "eth0", n) for n in ("mgr", "w1", "w2")]
+    routes += [SubnetRoute("172.18.0.0/16", "mgr", "br-1", "mgr"), SubnetRoute("172.18.0.0/16", "w1", "eth1", "w1")]
     # WHEN they are put together with the networks
-    found = [t for t in subnets.taken(world(), routes) if t.network is None]
+    found = [t for t in subnets.used_subnets(world(), routes) if t.network is None]
     # THEN the bridge of this node is there once, as a network
-    assert [t.what for t in found] == ["the route of eth0 on 3 nodes", "the route of eth1 on w1"]
+    assert [t.used_by for t in found] == ["the route of eth0 on 3 nodes", "the route of eth1 on w1"]
     assert found[0].interface == "eth0"
 
 
@@ -211,12 +211,12 @@ def test_a_network_over_the_one_on_which_nodes_reach_each_other_is_refused() -> 
 
     # GIVEN nodes on 10.20.0.0/16
     snapshot = world(nodes=by_id(node("mgr", manager=True, address="10.20.0.1"), node("w1", address="10.20.0.2")))
-    routes = [Route("10.20.0.0/16", "w1", "eth0", "w1"), Route("192.168.1.0/24", "w1", "eth1", "w1")]
+    routes = [SubnetRoute("10.20.0.0/16", "w1", "eth0", "w1"), SubnetRoute("192.168.1.0/24", "w1", "eth1", "w1")]
 
     def found(line: str) -> list[str]:
         request = parse_line(f"docker network create {line}")
         assert isinstance(request, Request), request
-        return [f"{f.severity.name} {f.sentence} {f.instead}" for f in check(request, snapshot, routes=routes)]
+        return [f"{f.severity.name} {f.message} {f.instead}" for f in check(request, snapshot, routes=routes)]
 
     # WHEN an overlay would take it THEN it is refused, with free ones
     over = found("-d overlay --subnet 10.20.3.0/24 n")
@@ -231,4 +231,6 @@ def test_a_network_over_the_one_on_which_nodes_reach_each_other_is_refused() -> 
 
 
 def test_networks_without_a_subnet_take_none() -> None:
-    assert all(t.network is None or t.network.id != "n-x" for t in subnets.taken(world(networks=by_id(network("n-x")))))
+    assert all(
+        t.network is None or t.network.id != "n-x" for t in subnets.used_subnets(world(networks=by_id(network("n-x"))))
+    )

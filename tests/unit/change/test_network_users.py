@@ -11,9 +11,9 @@ from typing import Any, cast
 from msgspec.structs import replace as changed
 
 from backends.api import Cluster
-from backends.change.network.paths import cut_off
-from backends.change.network.prune import comes_to, pruning
-from backends.change.network.users import Holds, holders, lost, name_of, who
+from backends.change.network.paths import describe_lost_peers
+from backends.change.network.prune import describe_freed, plan_pruning
+from backends.change.network.users import UsageKind, lost_connections, name_of, network_users, summarize_users
 from backends.errors import Unreachable
 from backends.model import (
     Attachment,
@@ -70,7 +70,7 @@ def test_who_is_cut_off_by_a_detach_is_said_in_one_sentence() -> None:
     app = snapshot.networks["n-app"]
     adminer = changed(snapshot.containers["c-adminer"], ports=(PortBinding(container_port=80),) * 2)
     # THEN they are named with the port, and of open connections no more is said than is known
-    assert cut_off(adminer, app, snapshot) == (
+    assert describe_lost_peers(adminer, app, snapshot) == (
         "db and web can no longer reach it (80/tcp) over app, and open connections break "
         "(the engine does not list them)."
     )
@@ -87,11 +87,11 @@ def test_who_is_cut_off_by_a_detach_is_said_in_one_sentence() -> None:
         services=MappingProxyType({**snapshot.services, "s-web": web}),
     )
     # THEN that one still reaches it
-    assert cut_off(both, app, joined).endswith("does not list them); web still does over back.")
-    assert cut_off(both, app, joined).startswith("db can no longer reach it over app")
+    assert describe_lost_peers(both, app, joined).endswith("does not list them); web still does over back.")
+    assert describe_lost_peers(both, app, joined).startswith("db can no longer reach it over app")
     # and alone on a network nobody loses it
     alone = _box("c-adminer", "w1", back)
-    assert cut_off(alone, back, replace(joined, services=snapshot.services, containers=by_id(alone))) == (
+    assert describe_lost_peers(alone, back, replace(joined, services=snapshot.services, containers=by_id(alone))) == (
         "Nobody else is on back."
     )
 
@@ -101,9 +101,9 @@ def test_all_who_hold_a_network_are_named_with_what_lets_go() -> None:
     snapshot = _held()
     app = snapshot.networks["n-app"]
     # WHEN it is asked who holds it
-    found = holders(app, snapshot)
+    found = network_users(app, snapshot)
     # THEN services stand before their tasks, then containers on their nodes, what is left over, balancers
-    assert [(h.how.value, h.name, h.node, h.address) for h in found] == [
+    assert [(h.kind.value, h.name, h.node, h.address) for h in found] == [
         ("service", "db", "", ""),
         ("service", "web", "", "10.0.1.2 vip"),
         ("task", "web.1", "mgr", "10.0.1.3"),
@@ -112,7 +112,7 @@ def test_all_who_hold_a_network_are_named_with_what_lets_go() -> None:
         ("stale", "ghost", "mgr", "10.0.1.77"),
         ("balancer", "lb-app", "2 nodes", ".9 .10"),
     ]
-    assert who(found) == "2 services, 2 containers and 1 stale endpoint"
+    assert summarize_users(found) == "2 services, 2 containers and 1 stale endpoint"
     # THEN each has the docker command that lets go, and what that does
     lines = {h.name: (h.line, h.cost) for h in found if h.line}
     assert lines == {
@@ -123,7 +123,7 @@ def test_all_who_hold_a_network_are_named_with_what_lets_go() -> None:
         "ghost": ("docker network disconnect --force app ghost", "nothing: its container is gone"),
     }
     # THEN what would be lost is said
-    assert lost(app, snapshot) == ("db reaches web over this network only.",)
+    assert lost_connections(app, snapshot) == ("db reaches web over this network only.",)
 
 
 def test_the_routing_mesh_is_not_left_over() -> None:
@@ -139,11 +139,11 @@ def test_the_routing_mesh_is_not_left_over() -> None:
         listed_on=MappingProxyType({(Kind.CONTAINER, "mgr"): NOW, (Kind.CONTAINER, "w1"): NOW}),
     )
     # WHEN it is asked who holds it
-    found = [h for h in holders(ingress, snapshot) if h.how not in (Holds.SERVICE, Holds.TASK)]
+    found = [h for h in network_users(ingress, snapshot) if h.kind not in (UsageKind.SERVICE, UsageKind.TASK)]
     # THEN only what has no container any more is let go of, never the mesh
-    assert [(h.how, h.name, bool(h.line)) for h in found] == [
-        (Holds.STALE, "ghost", True),
-        (Holds.BALANCER, "ingress-endpoint", False),
+    assert [(h.kind, h.name, bool(h.line)) for h in found] == [
+        (UsageKind.STALE, "ghost", True),
+        (UsageKind.BALANCER, "ingress-endpoint", False),
     ]
 
 
@@ -153,10 +153,10 @@ def test_a_plan_is_held_by_the_networks_that_are_made_from_it() -> None:
     made = network("n-made", config_from="plan", driver="macvlan")
     snapshot = world(networks=by_id(plan, made))
     # WHEN it is asked who holds it THEN that one does, and neither goes by a prune before
-    assert [(h.how, h.name) for h in holders(plan, snapshot)] == [(Holds.NETWORK, "made")]
-    found = pruning(snapshot, {"mgr"}, now=NOW)
-    assert [g.network.name for g in found.goes] == ["made"]
-    assert any(s.name == "plan" and s.why == "made is created from it" for s in found.stays)
+    assert [(h.kind, h.name) for h in network_users(plan, snapshot)] == [(UsageKind.NETWORK, "made")]
+    found = plan_pruning(snapshot, {"mgr"}, now=NOW)
+    assert [g.network.name for g in found.unused] == ["made"]
+    assert any(s.name == "plan" and s.why == "made is created from it" for s in found.kept)
 
 
 def test_a_name_that_is_there_twice_is_not_used() -> None:
@@ -191,16 +191,16 @@ def _idle() -> Snapshot:
 
 def test_a_prune_names_what_goes_and_what_stays_and_why() -> None:
     # GIVEN two nodes that were asked, and one that was not
-    found = pruning(_idle(), {"mgr", "w1"}, [("w2", "host key changed")], now=NOW)
+    found = plan_pruning(_idle(), {"mgr", "w1"}, [("w2", "host key changed")], now=NOW)
     # THEN what nothing uses goes, what is young is not marked
-    assert [(g.network.name, g.node, g.why, g.marked) for g in found.goes] == [
+    assert [(g.network.name, g.node, g.why, g.marked) for g in found.unused] == [
         ("left", "swarm", "nothing of its stack gone is on it", True),
         ("shop", "mgr", "its compose project has no container", True),
         ("build", "w1", "no container uses it", True),
         ("fresh", "w1", "created less than 1 h ago", False),
     ]
     # THEN what stays says why, the one that docker would take first
-    stays = [(s.name, s.node, s.why) for s in found.stays]
+    stays = [(s.name, s.node, s.why) for s in found.kept]
     assert stays[0] == (
         "report",
         "w1",
@@ -209,18 +209,20 @@ def test_a_prune_names_what_goes_and_what_stays_and_why() -> None:
     assert ("app", "swarm", "used by db and web") in stays
     assert ("all", "w2", "not asked: host key changed") in stays
     assert all(name != "unseen" for name, _, _ in stays)
-    assert comes_to([g for g in found.goes if g.marked]) == "2 local subnets on 2 nodes and 1 subnet of the swarm"
+    assert (
+        describe_freed([g for g in found.unused if g.marked]) == "2 local subnets on 2 nodes and 1 subnet of the swarm"
+    )
 
 
 def test_a_prune_keeps_what_is_too_young_or_has_not_the_label() -> None:
     # WHEN only older ones may go, or such with a label
-    older = pruning(_idle(), {"mgr", "w1"}, now=NOW, older=HOUR)
-    label = pruning(_idle(), {"mgr", "w1"}, now=NOW, label="ci=yes")
+    older = plan_pruning(_idle(), {"mgr", "w1"}, now=NOW, older=HOUR)
+    label = plan_pruning(_idle(), {"mgr", "w1"}, now=NOW, label="ci=yes")
     # THEN the others are named among what stays
-    assert [g.network.name for g in older.goes] == ["left", "shop", "build"]
-    assert any(s.name == "fresh" and "unused too" in s.why for s in older.stays)
-    assert [g.network.name for g in label.goes] == ["build"]
-    assert pruning(_idle(), {"mgr"}, now=NOW, label="ci=no").goes == ()
+    assert [g.network.name for g in older.unused] == ["left", "shop", "build"]
+    assert any(s.name == "fresh" and "unused too" in s.why for s in older.kept)
+    assert [g.network.name for g in label.unused] == ["build"]
+    assert plan_pruning(_idle(), {"mgr"}, now=NOW, label="ci=no").unused == ()
 
 
 def test_the_swarms_networks_are_left_alone_where_its_services_are_not_known() -> None:
@@ -229,7 +231,7 @@ def test_the_swarms_networks_are_left_alone_where_its_services_are_not_known() -
     assert snapshot.engine is not None
     worker = replace(snapshot, engine=cast(Any, type(snapshot.engine)(id="e", name="mgr")))
     # WHEN a prune is planned THEN no network of the swarm goes
-    assert all(not g.network.is_swarm for g in pruning(worker, {"mgr", ""}, now=NOW).goes)
+    assert all(not g.network.is_swarm for g in plan_pruning(worker, {"mgr", ""}, now=NOW).unused)
 
 
 class One:
@@ -287,7 +289,7 @@ async def test_networks_and_containers_are_asked_anew_of_every_node_that_is_conn
     # WHEN they are asked
     found = await survey(cast(Cluster, cluster), "n-app", limit=0.05)
     # THEN what each has is there as of now, with its node
-    assert found.asked == {"mgr", "w1"}
+    assert found.responded == {"mgr", "w1"}
     assert dict(found.missing) == {
         "w2": "w2: it is busy",
         "w3": "no answer",
@@ -307,8 +309,8 @@ async def test_networks_and_containers_are_asked_anew_of_every_node_that_is_conn
 def test_a_network_that_was_removed_can_be_made_again_from_the_journal() -> None:
     # GIVEN a network with all that can be said of one
     from backends.change.line import render
-    from backends.change.network.again import network_again
     from backends.change.network.plan import undo_remove
+    from backends.change.network.reconstruct import recreate_request
     from backends.change.network.requests import NetworkRemove
     from backends.change.steps import Compiled
     from backends.model import Ipam, IpamConfig
@@ -338,9 +340,9 @@ def test_a_network_that_was_removed_can_be_made_again_from_the_journal() -> None
     assert undo.note == "it gets a new ID"
     # THEN a plan, and a network made from one, are made as such
     plan = network("n-plan", "10.8.0.0/24", config_only=True, driver="null", scope="local")
-    assert "--config-only" in render(network_again(plan))
-    assert "--driver" not in render(network_again(plan))
+    assert "--config-only" in render(recreate_request(plan))
+    assert "--driver" not in render(recreate_request(plan))
     made = network("n-made", config_from="plan", driver="macvlan")
-    assert render(network_again(made)) == (
+    assert render(recreate_request(made)) == (
         "docker network create --driver macvlan --scope swarm --config-from plan made"
     )

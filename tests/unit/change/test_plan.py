@@ -9,9 +9,9 @@ from types import MappingProxyType
 import pytest
 from msgspec.structs import replace as changed
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import render
-from backends.change.plan import Verdict, plan, preview
+from backends.change.plan import ConfirmationLevel, plan, preview
 from backends.change.predict.effects import Danger
 from backends.model import UpdateStatus
 from tests.unit.change.planned import planned, request_of
@@ -74,7 +74,7 @@ def test_a_rollback_of_a_rollback_is_not_taken_for_a_way_out(state) -> None:
     # WHEN it is to be rolled back once more
     found = planned("service rollback web", snapshot)
     # THEN it is said that this brings back what was taken away, and Cancel is the default
-    assert "web is already rolled back: this applies the undone change again." in found.know
+    assert "web is already rolled back: this applies the undone change again." in found.cautions
     assert found.danger is Danger.LOSES
 
 
@@ -91,7 +91,7 @@ def test_a_new_service_is_told_where_it_runs_and_whom_it_reaches() -> None:
         "Publishes port 81/tcp on every node.",
     )
     assert found.facts[0] == ("room", "1 of 3 nodes: w1")
-    assert found.verdict is Verdict.DO
+    assert found.verdict is ConfirmationLevel.DO
     # and the exact requests, look-ups included
     assert [(r["method"], r["path"]) for r in found.requests] == [
         ("GET", "/networks/app?scope=swarm"),
@@ -140,7 +140,7 @@ def test_a_plan_with_errors_is_refused_and_still_shows_its_requests() -> None:
     # WHEN a port is taken
     found = planned("service create -p 8080:80 nginx")
     # THEN nothing is to be sent without being overridden, and what would be is there
-    assert found.verdict is Verdict.REFUSE
+    assert found.verdict is ConfirmationLevel.REFUSE
     assert found.errors[0].flag == "publish"
     assert found.errors[0].instead == "8081 is free"
     assert len(found.requests) == 2
@@ -149,15 +149,17 @@ def test_a_plan_with_errors_is_refused_and_still_shows_its_requests() -> None:
 def test_what_the_cli_refuses_has_no_plan() -> None:
     # WHEN a secret is missing
     request = request_of("service create --secret missing_key nginx")
-    found = asyncio.run(plan(request, world(), StandIn(), around=surroundings({})))
+    found = asyncio.run(plan(request, world(), StandIn(), env=surroundings({})))
     # THEN its error is at the flag
     assert isinstance(found, tuple)
-    assert (found[0].flag, found[0].sentence) == ("secret", "secret not found: missing_key")
+    assert (found[0].flag, found[0].message) == ("secret", "secret not found: missing_key")
 
 
 def test_a_preview_asks_nobody() -> None:
     # WHEN a form is filled, at every key
-    found = preview(request_of("service create --name web -p 8080:80 nginx"), world(), around=Surroundings(environ={}))
+    found = preview(
+        request_of("service create --name web -p 8080:80 nginx"), world(), env=CommandEnvironment(environ={})
+    )
     # THEN its findings and sentences are there, and nothing is sent
     assert found.compiled is None
     assert found.requests == []
@@ -212,7 +214,7 @@ def test_who_is_on_a_network_is_said_before_it_is_removed() -> None:
     # THEN
     found = planned("network rm app")
     assert found.lines == ("app is used by db and web.",)
-    assert found.verdict is Verdict.REFUSE
+    assert found.verdict is ConfirmationLevel.REFUSE
 
 
 def test_what_a_network_is_for_and_on_which_node_it_is_stand_in_its_plan() -> None:

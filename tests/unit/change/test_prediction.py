@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace as changed
 
-from backends.change.plan import Verdict, preview
+from backends.change.plan import ConfirmationLevel, preview
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
 from backends.change.predict.effects import Action, Danger, danger_of
@@ -20,7 +20,7 @@ from backends.change.predict.writes import predicted
 from backends.change.steps import ApiCall, Compiled
 from backends.errors import NotFound, Unreachable
 from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus, Volume
-from backends.state.wording import differing
+from backends.state.wording import truncate_at_difference
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.world import by_id, task, world
 from tui.details.plan import plan_rows
@@ -117,9 +117,17 @@ def test_a_huge_scale_up_is_one_effect() -> None:
 @pytest.mark.parametrize(
     ("constraint", "verdict", "first"),
     [
-        ("node.hostname!=w2", Verdict.DO, "Changes web without restarting it."),
-        ("node.role==worker", Verdict.ASK, "Moves 1 task of web off mgr, where the constraints do not match."),
-        ("node.hostname==nowhere", Verdict.CONFIRM, "Moves 2 tasks of web off mgr and w1, where the constraints"),
+        ("node.hostname!=w2", ConfirmationLevel.DO, "Changes web without restarting it."),
+        (
+            "node.role==worker",
+            ConfirmationLevel.ASK,
+            "Moves 1 task of web off mgr, where the constraints do not match.",
+        ),
+        (
+            "node.hostname==nowhere",
+            ConfirmationLevel.CONFIRM,
+            "Moves 2 tasks of web off mgr and w1, where the constraints",
+        ),
     ],
 )
 def test_a_constraint_asks_by_the_tasks_that_it_moves(constraint, verdict, first) -> None:
@@ -131,7 +139,7 @@ def test_a_constraint_asks_by_the_tasks_that_it_moves(constraint, verdict, first
 
 @given(st.text("ab", max_size=200), st.text("ab", max_size=60), st.text("ab", max_size=60), st.integers(8, 60))
 def test_shortened_values_still_differ(common, old, new, width) -> None:
-    short = differing(common + old + common, common + new + common, width)
+    short = truncate_at_difference(common + old + common, common + new + common, width)
     assert max(map(len, short)) <= width
     assert (short[0] == short[1]) is (old == new)
 
@@ -143,7 +151,7 @@ def test_the_plan_shows_the_part_of_a_long_value_that_differs() -> None:
     spec = {"Name": "web", "TaskTemplate": {"ContainerSpec": {"Image": "a", "Env": [f"OPTS={value('old')}"]}}}
     plan = planned(f"service update --env-add OPTS={value('new')} web", service=spec)
     row = next(text for line in plan_rows(plan, 72) if "xx-" in (text := "".join(span[0] for span in line)))
-    for shown in (row, plan.values[0].sentence):
+    for shown in (row, plan.values[0].message):
         assert "-old-" in shown
         assert "-new-" in shown
 
@@ -239,14 +247,14 @@ def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
     snapshot = world()
     web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
     plan = planned("service scale web=3", replace(snapshot, services=by_id(web)))
-    assert plan.verdict is Verdict.ASK
-    assert "a rollback returns to its spec" in plan.know[0]
+    assert plan.verdict is ConfirmationLevel.ASK
+    assert "a rollback returns to its spec" in plan.cautions[0]
 
 
 def test_the_container_of_a_task_is_not_started_again_as_undo() -> None:
     labels = {"com.docker.swarm.task.id": "t-web1", "com.docker.swarm.service.id": "s-web"}
     details = {"Id": "c1", "Name": "/web.1", "State": {"Running": True}, "Config": {"Labels": labels}}
-    effects = tuple(containers.acted("stop", {}, {}, details, world()))
+    effects = tuple(containers.action_effects("stop", {}, {}, details, world()))
     request = request_of("stop web.1")
     plan = preview(request, world(), Compiled(request, (ApiCall("POST", "/containers/c1/stop", effects=effects),)))
     assert [effect.action for effect in effects] == [Action.STOP, Action.REPLACE]
@@ -312,7 +320,7 @@ def test_the_history_loses_the_task_with_the_oldest_status() -> None:
 
 def test_a_name_of_one_letter_is_refused_before_it_is_sent() -> None:
     plan = planned("run -d --name c alpine")
-    assert plan.verdict is Verdict.REFUSE
+    assert plan.verdict is ConfirmationLevel.REFUSE
     assert "Invalid container name (c)" in str(plan.findings)
 
 

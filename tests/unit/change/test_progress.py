@@ -26,11 +26,11 @@ def test_layers_are_summed_up() -> None:
         {"status": "Pulling fs layer", "id": "c"},
         {"status": "Downloading", "id": "b", "progressDetail": {"current": 5 << 20, "total": 10 << 20}},
     ):
-        layers = layers.heard(told)
+        layers = layers.updated(told)
     # THEN the sum says so, and counts a layer that is being unpacked as loaded
-    assert layers.sentence == "5 MiB of 10 MiB, 1 of 3 layers"
+    assert layers.message == "5 MiB of 10 MiB, 1 of 3 layers"
     extracting = {"status": "Extracting", "id": "b", "progressDetail": {"current": 1, "total": 10 << 20}}
-    assert layers.heard(extracting).sentence == "10 MiB of 10 MiB, 1 of 3 layers"
+    assert layers.updated(extracting).message == "10 MiB of 10 MiB, 1 of 3 layers"
 
 
 async def test_a_pull_is_followed_to_its_end() -> None:
@@ -55,7 +55,7 @@ async def test_a_pull_that_fails_midway_is_an_error(line: bytes, monkeypatch: py
     async def stream(*_: object) -> AsyncIterator[bytes]:
         yield b'{"status":"Pulling from lab/new"}\r\n' + line + b"\r\n"
 
-    monkeypatch.setattr(images, "_pulled", stream)
+    monkeypatch.setattr(images, "_pull_progress", stream)
     async with FakeServer("plain") as server:
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         await engine.connect()

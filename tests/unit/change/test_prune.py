@@ -14,10 +14,10 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.change.clean_up import prunable
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.cli.surroundings import Surroundings
 from backends.change.image.removal import can_be_pulled, image_removal
-from backends.change.network.prune import pruning
+from backends.change.network.prune import plan_pruning
 from backends.change.plan import Plan, plan, preview
 from backends.change.pruning import default_matcher
 from backends.change.run.identity import Identities
@@ -29,7 +29,7 @@ from tests.unit.change.planned import planned, request_of, undo_line
 from tests.unit.change.scripted import Scripted
 from tests.unit.change.support import StandIn
 from tests.unit.change.world import NOW, by_id, world
-from tui.actions.changing import meaning, removal_lines
+from tui.actions.changing import preview_line, removal_lines
 
 A, B, C, D = (f"sha256:{letter * 64}" for letter in "abcd")
 
@@ -57,8 +57,8 @@ def deletes(found: Plan | tuple[FlagError, ...]) -> list[str]:
 
 def with_config(line: str, snapshot: Snapshot, folder: Path, *filters: str) -> Plan | tuple[FlagError, ...]:
     (folder / "config.json").write_text(json.dumps({"pruneFilters": filters}))
-    around = Surroundings(environ={"DOCKER_CONFIG": str(folder)})
-    return asyncio.run(plan(request_of(line), snapshot, StandIn(), around=around))
+    around = CommandEnvironment(environ={"DOCKER_CONFIG": str(folder)})
+    return asyncio.run(plan(request_of(line), snapshot, StandIn(), env=around))
 
 
 @pytest.mark.parametrize(
@@ -88,8 +88,8 @@ def test_a_filter_that_the_engine_refuses_is_refused(line: str, error: str, tmp_
     snapshot = node_with(image(A), Volume(name="v", node_id="mgr"), api_version="1.51")
     refused = with_config(line, snapshot, tmp_path)
     assert isinstance(refused, tuple)
-    assert refused[0].sentence.startswith(error)
-    assert preview(request_of(line), snapshot).errors[0].sentence.startswith(error)
+    assert refused[0].message.startswith(error)
+    assert preview(request_of(line), snapshot).errors[0].message.startswith(error)
 
 
 @pytest.mark.parametrize(
@@ -130,12 +130,12 @@ def test_the_filters_of_dockers_configuration_apply(tmp_path: Path, monkeypatch:
     # AND one that the engine refuses is named with its file
     refused = with_config("volume prune -a", snapshot, tmp_path, "until=24h")
     assert isinstance(refused, tuple)
-    assert str(tmp_path) in refused[0].sentence
+    assert str(tmp_path) in refused[0].message
     # AND networks, also those of :prune, stay by it or because they are config-only
     assert deletes(with_config("network prune", snapshot, tmp_path, "label!=keep")) == ["spare"]
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
-    box = pruning(snapshot, ["mgr"], now=NOW, allowed=default_matcher(snapshot))
-    assert [goes.network.name for goes in box.goes] == ["spare"]
+    box = plan_pruning(snapshot, ["mgr"], now=NOW, allowed=default_matcher(snapshot))
+    assert [goes.network.name for goes in box.unused] == ["spare"]
 
 
 @pytest.mark.parametrize(
@@ -202,15 +202,15 @@ def test_rmi_promises_no_space_where_the_image_stays(containerd: bool) -> None:
     images = image(A, "a:1", "b:1"), image(B, "base:1"), image(C, ancestors=(B,)), image(D, "used:1")
     snapshot = node_with(*images, box, containerd_store=containerd)
     by_id_ = planned(f"rmi {A[7:19]}", snapshot)
-    assert [error.sentence for error in by_id_.errors] == [f"{A[7:19]} has several names: a:1 and b:1."]
+    assert [error.message for error in by_id_.errors] == [f"{A[7:19]} has several names: a:1 and b:1."]
     assert not by_id_.lines
     for line in ("rmi base:1", "rmi --force used:1"):
         found = planned(line, snapshot)
         assert not found.errors
-        assert "no space is freed" in found.sentence
+        assert "no space is freed" in found.message
         assert undo_line(found).startswith("docker tag ")
-    assert "Frees next to no space" in planned(f"rmi {C}", snapshot).sentence
-    assert "Frees at most 100 MiB" in planned(f"rmi --force {A}", snapshot).sentence
+    assert "Frees next to no space" in planned(f"rmi {C}", snapshot).message
+    assert "Frees at most 100 MiB" in planned(f"rmi --force {A}", snapshot).message
 
 
 @pytest.mark.parametrize(
@@ -226,7 +226,7 @@ def test_a_pull_is_the_undo_only_on_evidence(stored: Image, undo: str) -> None:
     snapshot = node_with(stored, containerd_store=stored.digests[0].endswith(A))
     found = planned(f"rmi --force {A}", snapshot)
     assert undo_line(found) == undo
-    assert can_be_pulled(stored, snapshot) == bool(undo) == ("may be in no registry" not in found.sentence)
+    assert can_be_pulled(stored, snapshot) == bool(undo) == ("may be in no registry" not in found.message)
 
 
 @pytest.mark.parametrize(
@@ -274,7 +274,7 @@ def with_platforms(line: str, snapshot: Snapshot, *present: str) -> Plan:
     not_pulled = {"Available": False, "ImageData": {"Platform": {"os": "linux", "architecture": "s390x"}}}
     engine = Scripted()
     engine.reads["/"] = {"Manifests": [*manifests, not_pulled, {"Available": True, "Kind": "attestation"}]}
-    found = asyncio.run(plan(request_of(line), snapshot, engine, around=Surroundings(environ={})))
+    found = asyncio.run(plan(request_of(line), snapshot, engine, env=CommandEnvironment(environ={})))
     assert isinstance(found, Plan)
     return found
 
@@ -283,8 +283,8 @@ def test_rmi_of_a_platform_is_planned_by_what_the_image_has() -> None:
     box = Container(id="c", name="web", node_id="mgr", state="running", image_id=A)
     snapshot = node_with(image(A, "app:1"), box, containerd_store=True)
     (error,) = with_platforms("rmi -f --platform amd64,s390x app:1", snapshot, "amd64/").errors
-    assert (error.sentence, error.instead) == ("app:1 has no content for s390x.", "it has linux/amd64")
-    assert with_platforms("rmi -f --platform arm app:1", snapshot, "arm/v7").know[:2] == (
+    assert (error.message, error.instead) == ("app:1 has no content for s390x.", "it has linux/amd64")
+    assert with_platforms("rmi -f --platform arm app:1", snapshot, "arm/v7").cautions[:2] == (
         "app:1 has no other platform: it stays listed, but cannot be run.",
         "app:1 is still needed: it is the image of web.",
     )
@@ -294,12 +294,12 @@ def test_rmi_of_a_platform_is_planned_by_what_the_image_has() -> None:
 def test_rmi_of_a_platform_keeps_the_names() -> None:
     snapshot = node_with(image(A, "app:1"), containerd_store=True)
     found = with_platforms("rmi -f --platform linux/aarch64/8,armel app:1", snapshot, "arm64/", "arm/v6", "amd64/")
-    assert not found.know
+    assert not found.cautions
     assert [unquote(path) for path in deletes(found)] == [
         'app:1?force=1&platforms={"architecture":"arm64","os":"linux","variant":"v8"}'
         '&platforms={"architecture":"arm","os":"linux","variant":"v6"}'
     ]
-    assert "The names stay." in found.sentence
+    assert "The names stay." in found.message
     assert not found.errors
     assert with_platforms("rmi --platform linux/amd64 app:1", snapshot, "amd64/").errors[0].instead == "add --force"
     assert planned("rmi --platform linux/amd64,linux/arm app:1", node_with(image(A, "app:1"))).errors
@@ -322,30 +322,30 @@ PRUNES = ("container prune", "volume prune -a", "network prune", "image prune -a
 @pytest.mark.parametrize("line", PRUNES)
 def test_a_negative_filter_that_keeps_nothing_is_a_warning(line: str, tmp_path: Path) -> None:
     snapshot, noun = labelled(keep="yes"), line.split()[0]
-    assert not planned(f"{line} --filter label!=keep --filter label!=keep=yes", snapshot).warned
+    assert not planned(f"{line} --filter label!=keep --filter label!=keep=yes", snapshot).all_warnings
     for label, advice in (("kepe", "did you mean keep?"), ("keep=no", "did you mean keep=yes?"), ("x", "check its")):
-        (warning,) = planned(f"{line} --filter label!=keep --filter label!={label}", snapshot).warned
+        (warning,) = planned(f"{line} --filter label!=keep --filter label!={label}", snapshot).all_warnings
         assert f"No {noun} here has the label {label}, so the filter label!={label} keeps nothing; {advice}" in warning
     configured = with_config(line, snapshot, tmp_path, "label!=kepe")
     assert isinstance(configured, Plan)
-    assert "keeps nothing" in configured.warned[0]
+    assert "keeps nothing" in configured.all_warnings[0]
 
 
 def test_a_label_on_another_node_keeps_nothing_here() -> None:
     snapshot = node_with(Volume(name="a", node_id="mgr"), Volume(name="b", node_id="w1", labels={"keep": ""}))
-    assert planned("volume prune --filter label!=keep", snapshot).warned
+    assert planned("volume prune --filter label!=keep", snapshot).all_warnings
 
 
 def test_a_filter_that_keeps_unlabelled_images_is_not_said_to_keep_nothing() -> None:
     found = planned("image prune --filter label!=a=b", node_with(image(A), containerd_store=True))
-    assert found.warned == ("No image here has the label a=b; check its spelling.",)
+    assert found.all_warnings == ("No image here has the label a=b; check its spelling.",)
 
 
 def test_builder_prune_says_what_it_takes() -> None:
     assert planned("builder prune").lines[0].startswith("Removes build cache that no build or image uses.")
     found = planned("builder prune -a --filter until=1h --filter label!=keep")
-    assert "all build cache that no build uses, if it matches until=1h." in found.sentence
-    assert "keep nothing" in found.warned[0]
+    assert "all build cache that no build uses, if it matches until=1h." in found.message
+    assert "keep nothing" in found.all_warnings[0]
     for version, refused in (("1.41", True), ("1.51", False)):
         dated = preview(request_of("builder prune --filter until=2020-01-01"), node_with(api_version=version))
         assert bool(dated.errors) is refused
@@ -361,13 +361,13 @@ def configure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str]
 def test_the_preview_announces_no_more_than_the_plan(line: str, configure: Callable[[str], object]) -> None:
     snapshot = labelled(keep="yes")
     configure("label!=keep")
-    text = meaning(f"docker {line}", snapshot).text
+    text = preview_line(f"docker {line}", snapshot).text
     assert ("Removes spare" in text, "Removes kept" in text) == (True, False)
     # AND it does not guess for another node, or without the containers
-    assert meaning(f"docker -H ssh://w1 {line}", snapshot).text.startswith("The engine is asked first")
-    assert meaning(f"docker {line}", replace(snapshot, listed={})).text.startswith("The engine is asked first")
+    assert preview_line(f"docker -H ssh://w1 {line}", snapshot).text.startswith("The engine is asked first")
+    assert preview_line(f"docker {line}", replace(snapshot, listed={})).text.startswith("The engine is asked first")
     configure("lable!=keep")
-    assert meaning(f"docker {line}", snapshot).wrong
+    assert preview_line(f"docker {line}", snapshot).invalid
 
 
 def test_marked_rows_stay_where_the_prune_command_keeps_them(configure: Callable[[str], object]) -> None:
@@ -378,7 +378,7 @@ def test_marked_rows_stay_where_the_prune_command_keeps_them(configure: Callable
     assert prunable(things, containerd) == list(things[1:])
     configure("until=1h")
     assert prunable(things[:2], classic) == [things[0]]
-    assert meaning("docker image prune -a", containerd).text.startswith("The engine is asked first")
+    assert preview_line("docker image prune -a", containerd).text.startswith("The engine is asked first")
     for thing in things[1:]:
         with pytest.raises(BadCommand):
             prunable([thing], containerd)

@@ -9,7 +9,7 @@ import pytest
 
 from backends.change.node.drain import drain
 from backends.change.node.quorum import Votes, demoting, leaving, promoting
-from backends.change.plan import Verdict
+from backends.change.plan import ConfirmationLevel
 from backends.change.predict.effects import Action, Danger
 from backends.change.predict.tasks import node_changed
 from backends.model import Attachment, Container, Mode, RestartPolicy
@@ -35,7 +35,7 @@ from tests.unit.change.world import by_id, managers, node, task, world
 )
 def test_the_arithmetic_of_a_majority(votes: Votes, needed: int, spare: int, held: bool) -> None:
     # THEN
-    assert (votes.needed, votes.spare, votes.held) == (needed, spare, held)
+    assert (votes.needed, votes.spare, votes.has_quorum) == (needed, spare, held)
 
 
 def test_demoting_one_of_three_costs_the_tolerance() -> None:
@@ -45,7 +45,7 @@ def test_demoting_one_of_three_costs_the_tolerance() -> None:
     change = demoting([snapshot.nodes["m3"]], snapshot)
     # THEN two are left, of which none may fail
     assert (change.before, change.after, change.lost) == (Votes(3, 3), Votes(2, 2), False)
-    assert "odd number" in change.ways[0]
+    assert "odd number" in change.alternatives[0]
     found = planned("node demote m3", snapshot)
     assert found.danger is Danger.LOSES
     assert found.refusal is None
@@ -60,8 +60,8 @@ def test_demoting_the_reachable_one_of_a_weak_swarm_is_fatal() -> None:
     assert found.quorum is not None
     assert found.quorum.after == Votes(2, 1)
     assert found.refusal is not None
-    assert found.verdict is Verdict.REFUSE
-    assert any("promote" in way for way in found.refusal.ways)
+    assert found.verdict is ConfirmationLevel.REFUSE
+    assert any("promote" in way for way in found.refusal.alternatives)
     # and demoting the one that is down is what helps
     assert demoting([snapshot.nodes["m3"]], snapshot).after == Votes(2, 2)
     assert planned("node demote m3", snapshot).refusal is None
@@ -72,7 +72,7 @@ def test_the_last_manager_is_never_demoted_nor_left_without_being_told() -> None
     for line in ("node demote mgr", "node update --role worker mgr", "swarm leave --force"):
         # WHEN it would go, THEN it is refused: everything of the swarm would be lost
         found = planned(line)
-        assert found.verdict is Verdict.REFUSE
+        assert found.verdict is ConfirmationLevel.REFUSE
         assert found.refusal is not None
         assert found.danger is Danger.LOSES
 
@@ -89,12 +89,12 @@ def test_what_costs_the_majority_cannot_be_taken_back() -> None:
 def test_another_leader_is_elected_only_by_a_majority() -> None:
     # GIVEN Swarms whose leader goes WHEN managers are left that agree THEN another one leads
     for line, left in (("node demote m1", (True, True, True)), ("swarm leave --force", (True, True, True))):
-        assert any("another manager is elected" in text for text in planned(line, managers(*left)).know)
+        assert any("another manager is elected" in text for text in planned(line, managers(*left)).cautions)
     # WHEN nobody is left, or too few THEN nobody does
     for line, left in (("node demote m1", (True,)), ("swarm leave --force", (True, True))):
         found = planned(line, managers(*left))
         assert found.refusal is not None
-        assert not any("elected" in text for text in found.know)
+        assert not any("elected" in text for text in found.cautions)
 
 
 def test_a_manager_that_leaves_by_force_stays_in_the_count() -> None:
@@ -116,7 +116,7 @@ def test_promoting_to_an_even_number_says_so() -> None:
     change = promoting([world().nodes["w1"]], world())
     # THEN two managers tolerate no more failures than one
     assert change.after == Votes(2, 2)
-    assert "odd number is better" in change.ways[0]
+    assert "odd number is better" in change.alternatives[0]
     # and promoting one that is down adds to the count only
     down = world(nodes=by_id(*world().nodes.values(), node("w9", state="down")))
     assert promoting([down.nodes["w9"]], down).lost
@@ -133,10 +133,10 @@ def test_a_drain_tells_what_moves_and_what_does_not() -> None:
     assert found.lines == (
         "The swarm stops 2 tasks on w1 and starts them on other nodes. 1 task of global services only stops.",
     )
-    assert found.know == ("db uses the local volume dbdata. It does not move: it starts empty elsewhere.",)
+    assert found.cautions == ("db uses the local volume dbdata. It does not move: it starts empty elsewhere.",)
     assert found.drain is not None
-    assert found.drain.data
-    rows = [(m.service.name, len(m.tasks), m.to, m.down, m.rest) for m in found.drain.moved]
+    assert found.drain.leaves_data
+    rows = [(m.service.name, len(m.tasks), m.destinations, m.downtime, m.other_tasks) for m in found.drain.moved]
     assert rows == [
         ("db", 1, ("w2", "mgr"), "~ 10 s", 0),
         ("web", 1, ("w2", "mgr"), "none", 1),
@@ -156,9 +156,9 @@ def test_a_drain_of_the_last_fitting_node_says_that_tasks_would_wait() -> None:
     # WHEN that node is drained
     (moved,) = drain([snapshot.nodes["w1"]], snapshot).moved
     # THEN its task waits, and the service is gone meanwhile
-    assert moved.to == ()
-    assert "label disk=ssd" in moved.waits
-    assert moved.pause == "it is down until a node can take it"
+    assert moved.destinations == ()
+    assert "label disk=ssd" in moved.pending_reason
+    assert moved.outage == "it is down until a node can take it"
 
 
 @pytest.mark.parametrize(
@@ -176,8 +176,8 @@ def test_a_drain_tells_what_its_prediction_says(fields: dict[str, object], desir
     (effect,) = node_changed(drained, snapshot)
     told = drain([drained], snapshot)
     assert effect.action is (Action.MOVE if moves else Action.STOP)
-    assert [(len(moved.tasks), moved.stays) for moved in told.moved] == [(1, not moves)]
-    assert ("starts it on other nodes" if moves else "never restart only stops") in told.sentence
+    assert [(len(moved.tasks), moved.stop_only) for moved in told.moved] == [(1, not moves)]
+    assert ("starts it on other nodes" if moves else "never restart only stops") in told.message
 
 
 def test_a_drain_minds_room_for_memory() -> None:
@@ -190,10 +190,10 @@ def test_a_drain_minds_room_for_memory() -> None:
     # WHEN a node is drained
     (moved,) = drain([snapshot.nodes["w1"]], snapshot).moved
     # THEN there is no room elsewhere, and the others answer on
-    assert moved.to == ()
-    assert "GiB free" in moved.waits
-    assert moved.pause == ""
-    assert moved.down == "none"
+    assert moved.destinations == ()
+    assert "GiB free" in moved.pending_reason
+    assert moved.outage == ""
+    assert moved.downtime == "none"
 
 
 def test_a_drain_minds_generic_resources_and_what_ending_tasks_still_hold() -> None:
@@ -207,12 +207,12 @@ def test_a_drain_minds_generic_resources_and_what_ending_tasks_still_hold() -> N
     snapshot = replace(snapshot, services=by_id(service), nodes=nodes, tasks=by_id(mine, ending), containers=by_id())
     # WHEN its node is drained THEN no other takes it yet
     (moved,) = drain([snapshot.nodes["w1"]], snapshot).moved
-    assert moved.to == ()
-    assert "GPU free" in moved.waits
+    assert moved.destinations == ()
+    assert "GPU free" in moved.pending_reason
     # WHEN that task has ended THEN w2 does
     ended = msgspec.structs.replace(ending, state="shutdown")
     free = replace(snapshot, tasks=by_id(mine, ended))
-    assert drain([free.nodes["w1"]], free).moved[0].to == ("w2",)
+    assert drain([free.nodes["w1"]], free).moved[0].destinations == ("w2",)
 
 
 def test_containers_that_are_not_swarms_stay() -> None:
@@ -233,7 +233,7 @@ def test_the_container_that_swarm_runs_is_told_apart() -> None:
     # WHEN it is disconnected from its network
     found = planned("network disconnect app web.1.x", replace(world(), containers=by_id(box)))
     # THEN the plan says that this lasts as long as the task
-    assert found.know == ("It is a task of web: only this one is taken off, the next is on app again.",)
+    assert found.cautions == ("It is a task of web: only this one is taken off, the next is on app again.",)
 
 
 def test_what_would_make_a_leave_safe_names_the_nodes() -> None:
@@ -242,11 +242,11 @@ def test_what_would_make_a_leave_safe_names_the_nodes() -> None:
     found = planned("swarm leave --force", two)
     # THEN it is refused, and demoting it is the way
     assert found.refusal is not None
-    assert found.refusal.ways[0].startswith("demote it first, so that it leaves the count: docker node demote ")
+    assert found.refusal.alternatives[0].startswith("demote it first, so that it leaves the count: docker node demote ")
     # GIVEN the last manager, with workers THEN one of them is named
     last = planned("swarm leave --force")
     assert last.refusal is not None
-    assert any("docker node promote w1" in way for way in last.refusal.ways)
+    assert any("docker node promote w1" in way for way in last.refusal.alternatives)
     # GIVEN nobody else THEN another machine has to come first
     alone = world(nodes=by_id(node("mgr", manager=True, leader=True)))
-    assert "add another manager first" in demoting([alone.nodes["mgr"]], alone).ways[0]
+    assert "add another manager first" in demoting([alone.nodes["mgr"]], alone).alternatives[0]

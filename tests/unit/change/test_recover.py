@@ -13,7 +13,7 @@ import pytest
 
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.recovery import prepare_recovery
-from backends.change.run.unfinished import State, abandoned, folder_of
+from backends.change.run.unfinished import StepState, abandoned, folder_of
 from backends.change.steps import ApiCall, ParsedPath
 from backends.model import Kind
 from tests.contract.test_changer_contract import Desk, desk
@@ -26,15 +26,15 @@ LOCAL = "docker -H ssh://manager-1"
 
 async def plan(desk: Desk, *lines: str) -> Batch:
     lines = tuple(f"{LOCAL} {line}" if line.startswith(("volume", "image")) else line for line in lines)
-    batch = await prepare_all(desk.changer, [_request(line) for line in lines], meant=())
+    batch = await prepare_all(desk.changer, [_request(line) for line in lines], expected=())
     assert isinstance(batch, Batch), batch
     return batch
 
 
 async def run(desk: Desk, *lines: str) -> None:
     for line in lines:
-        outcome = await desk.changer.take((await plan(desk, line)).parts[0][1])
-        assert outcome.done, outcome.sentence
+        outcome = await desk.changer.submit((await plan(desk, line)).parts[0][1])
+        assert outcome.done, outcome.message
     # Rollouts are watched in the cluster's snapshot, which follows a moment later.
     listed = {service.id for service in await desk.changer.engine.list(Kind.SERVICE)}
     async with asyncio.timeout(60):
@@ -66,7 +66,7 @@ async def problem(desk: Desk, *, undo: bool) -> str:
     assert not isinstance(request, str), request
     errors = await prepare_recovery(desk.changer, request)
     assert isinstance(errors, tuple)
-    return errors[0].sentence
+    return errors[0].message
 
 
 async def undo_lines(desk: Desk) -> list[str]:
@@ -83,10 +83,10 @@ async def test_undo_keeps_the_update_of_a_colleague(desk: Desk, monkeypatch: Pat
     await run(desk, deploy(desk, "1"))
     await kill(desk, monkeypatch, 2, deploy(desk, "2"))
     (record,), _ = abandoned(folder_of(desk.changer.journal))
-    assert [step.state for step in record.steps] == [State.DONE, State.SENT, State.PENDING]
+    assert [step.state for step in record.steps] == [StepState.DONE, StepState.SENT, StepState.PENDING]
     await run(desk, f"service update -d --env-add THEIRS=1 {theirs}")
-    assert f"somebody else has changed in {theirs} since" in str((await _planned(desk, undo=False)).whole.plan.know)
-    assert (await _made(await _planned(desk, undo=True))).good
+    assert f"somebody else has changed in {theirs} since" in str((await _planned(desk, undo=False)).whole.plan.cautions)
+    assert (await _made(await _planned(desk, undo=True))).ok
     assert (env(desk, "s_a"), env(desk, theirs)) == (["V=1"], ["THEIRS=1", "V=1"])
 
 
@@ -101,7 +101,7 @@ async def test_finish_refuses_a_deploy_whose_variables_have_changed(desk: Desk, 
 async def test_an_update_that_arrived_is_recognised(desk: Desk, monkeypatch: Patch) -> None:
     await run(desk, deploy(desk, "1"))
     await kill(desk, monkeypatch, 2, deploy(desk, "2"), arrives=True)
-    assert "somebody else" not in str((await _planned(desk, undo=False)).whole.plan.know)
+    assert "somebody else" not in str((await _planned(desk, undo=False)).whole.plan.cautions)
     assert await undo_lines(desk) == ["docker service rollback s_b", "docker service rollback s_a"]
 
 
@@ -138,7 +138,7 @@ async def test_finish_rolls_back_only_the_planned_version(desk: Desk, monkeypatc
         await run(desk, "service update -d --env-add THEIRS=1 s_b")
         assert "changed again since" in await problem(desk, undo=False)
     else:
-        assert (await _made(await _planned(desk, undo=False))).good
+        assert (await _made(await _planned(desk, undo=False))).ok
         assert env(desk, "s_a") == env(desk, "s_b") == ["V=1"]
 
 
@@ -148,7 +148,7 @@ async def test_finish_keeps_a_volume_that_was_created_again(desk: Desk, monkeypa
     await kill(desk, monkeypatch, 1, "volume rm a b c", arrives=True)
     await run(desk, *(["volume rm b"] if name == "b" else []), f"volume create --label new=1 {name}")
     end = await _made(await _planned(desk, undo=False))
-    assert end.good
+    assert end.ok
     assert f"except: remove volume {name}" in end.text
     assert await volumes(desk) & {*"abc"} == {name}
 
@@ -166,7 +166,7 @@ async def test_finish_keeps_a_name_that_moved_to_another_image(desk: Desk, monke
     await run(desk, *(f"image tag {old} team/app:{tag}" for tag in "abc"))
     await kill(desk, monkeypatch, 1, "image rm team/app:a team/app:b team/app:c", arrives=True)
     await run(desk, f"image tag {new} team/app:b")
-    assert (await _made(await _planned(desk, undo=False))).good
+    assert (await _made(await _planned(desk, undo=False))).ok
     listed = json.dumps(await desk.cluster.engine.call("GET", "/images/json"))
     assert [tag for tag in "abc" if f"team/app:{tag}" in listed] == ["b"]
 

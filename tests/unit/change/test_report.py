@@ -10,8 +10,8 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.journal import Ending
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.report import end_of, subject
-from backends.change.service.convergence import Convergence, Progress
+from backends.change.run.report import build_result, subject
+from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.change.steps import Compiled, SpecChange
 
 
@@ -25,7 +25,7 @@ def _replicas(count: int) -> Any:
     return {"Mode": {"Replicated": {"Replicas": count}}}
 
 
-CONVERGED = Convergence(Progress.CONVERGED, "web converged.", took=4.2)
+CONVERGED = Convergence(ConvergenceState.CONVERGED, "web converged.", took=4.2)
 
 
 @pytest.mark.parametrize(
@@ -44,9 +44,9 @@ CONVERGED = Convergence(Progress.CONVERGED, "web converged.", took=4.2)
 def test_what_converged(line: str, sentence: str) -> None:
     # WHEN a change has come to its end
     compiled = _compiled(line)
-    end = end_of(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (CONVERGED,))
+    end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (CONVERGED,))
     # THEN
-    assert (end.ending, end.sentence, end.good) == (Ending.DONE, sentence, True)
+    assert (end.ending, end.message, end.ok) == (Ending.DONE, sentence, True)
 
 
 @pytest.mark.parametrize(
@@ -64,42 +64,44 @@ def test_what_converged(line: str, sentence: str) -> None:
 def test_what_nobody_waits_for(line: str, sentence: str) -> None:
     # THEN it is done when the engine has taken it
     compiled = _compiled(line, SpecChange("service", "s", "web", 1, _replicas(3), _replicas(5)))
-    end = end_of(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."))
-    assert (end.ending, end.sentence) == (Ending.DONE, sentence)
+    end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."))
+    assert (end.ending, end.message) == (Ending.DONE, sentence)
 
 
 def test_what_fails_is_told_as_it_was_seen() -> None:
     # GIVEN a rollout that paused
     image = [{"TaskTemplate": {"ContainerSpec": {"Image": name}}} for name in ("shop", "nosuch")]
     compiled = _compiled("service update --image nosuch web", SpecChange("service", "s", "web", 1, *image))
-    paused = Convergence(Progress.PAUSED, "The update of web paused. No such image: nosuch", took=9.0)
-    end = end_of(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (paused,))
+    paused = Convergence(ConvergenceState.PAUSED, "The update of web paused. No such image: nosuch", took=9.0)
+    end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (paused,))
     # THEN with its reason and what helps
-    assert (end.ending, end.good, end.seconds) == (Ending.FAILING, False, 9.0)
-    assert end.sentence == paused.sentence
+    assert (end.ending, end.ok, end.seconds) == (Ending.FAILING, False, 9.0)
+    assert end.message == paused.message
     assert "rollback" in end.hint
 
 
 def test_what_was_left_running_is_no_end() -> None:
     # GIVEN a change that was taken, and left
     compiled = _compiled("service scale web=5", SpecChange("service", "s", "web", 1, _replicas(3), _replicas(5)))
-    end = end_of(
-        compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (Convergence(Progress.WORKING, "3 of 5"),)
+    end = build_result(
+        compiled,
+        Outcome(compiled.request, OutcomeState.DONE, "Done."),
+        (Convergence(ConvergenceState.WORKING, "3 of 5"),),
     )
     # THEN
-    assert (end.ending, end.sentence) == (Ending.TAKEN, "web scaled from 3 to 5; it continues in the background")
+    assert (end.ending, end.message) == (Ending.ACCEPTED, "web scaled from 3 to 5; it continues in the background")
 
 
 def test_what_is_not_known_says_where_to_look() -> None:
     # GIVEN an answer that was lost, and an engine that was lost while it was watched
     compiled = _compiled("service update --force web")
-    lost = end_of(compiled, Outcome(compiled.request, OutcomeState.UNKNOWN, "No answer.", hint="Look at it."))
-    silent = Convergence(Progress.LOST, "Its progress is unknown: no answer.")
-    gone = end_of(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (silent,))
+    lost = build_result(compiled, Outcome(compiled.request, OutcomeState.UNKNOWN, "No answer.", hint="Look at it."))
+    silent = Convergence(ConvergenceState.LOST, "Its progress is unknown: no answer.")
+    gone = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (silent,))
     # THEN neither is an end
-    assert (lost.ending, lost.sentence, lost.hint) == (Ending.UNKNOWN, "web: No answer.", "Look at it.")
-    assert (gone.ending, gone.good) == (Ending.UNKNOWN, False)
-    assert gone.sentence.startswith("web restarted. Its progress is unknown")
+    assert (lost.ending, lost.message, lost.hint) == (Ending.UNKNOWN, "web: No answer.", "Look at it.")
+    assert (gone.ending, gone.ok) == (Ending.UNKNOWN, False)
+    assert gone.message.startswith("web restarted. Its progress is unknown")
 
 
 def test_what_it_is_about() -> None:

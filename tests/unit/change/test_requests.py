@@ -57,7 +57,7 @@ def test_a_given_row(row: dict[str, Any]) -> None:
             return  # the older CLI does not know the flag: there is nothing to compare
         assert not isinstance(found, Compiled)
         if row["cli"] != "20.10.24":
-            assert row["error"].startswith(found[0].sentence)
+            assert row["error"].startswith(found[0].message)
         return
     assert isinstance(found, Compiled)
     writes = [(step.method, step.path, unordered(step.body)) for step in found.writes]

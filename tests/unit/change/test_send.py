@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 from backends.api import Json
-from backends.change.run.engine_words import explained
+from backends.change.run.engine_errors import explain_error
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
-from backends.change.run.send import look_again, send
+from backends.change.run.send import recheck, send
 from backends.change.service.merge import merge
 from backends.change.spec import as_object
-from backends.engine.answers import refusal
+from backends.engine.responses import status_error
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly, TimedOut
 from backends.model import EMPTY, Service
 from tests.unit.change.scripted import BEFORE, OUT_OF_SEQUENCE, NoWait, Scripted, compiled_line
@@ -46,7 +46,7 @@ async def test_a_read_only_session_sends_nothing() -> None:
         await _apply("service create nginx", engine, readonly=True)
     # THEN nothing went out; what only reads passes
     assert engine.sent == []
-    assert (await _apply("swarm unlock-key", engine, readonly=True)).shown == {"unlock-key": "SWMKEY-1-xxx"}
+    assert (await _apply("swarm unlock-key", engine, readonly=True)).output == {"unlock-key": "SWMKEY-1-xxx"}
 
 
 async def test_a_refusal_comes_back_at_its_field_with_the_engines_words() -> None:
@@ -71,7 +71,7 @@ async def test_of_several_names_the_rest_is_done_all_the_same() -> None:
     # THEN the others are, and the outcome says both
     assert [path for _, path, _ in engine.sent] == ["/networks/a", "/networks/b", "/networks/c"]
     assert outcome.state is OutcomeState.REFUSED
-    assert outcome.sentence.startswith("2 of 3 done; then: ")
+    assert outcome.message.startswith("2 of 3 done; then: ")
 
 
 @pytest.mark.parametrize("noun", ["network", "container", "image"])
@@ -242,7 +242,7 @@ async def test_an_answer_after_which_it_may_still_happen_is_no_refusal(
     status: int, said: str, state: OutcomeState
 ) -> None:
     # WHEN the managers do not come to a decision, or refuse
-    engine = Scripted(refusal(status, said))
+    engine = Scripted(status_error(status, said))
     outcome = await _apply("service update --label-add a=b web", engine)
     # THEN only what is known not to happen is called refused; nothing is sent twice
     assert outcome.state is state, outcome
@@ -252,7 +252,7 @@ async def test_an_answer_after_which_it_may_still_happen_is_no_refusal(
 
 async def test_a_join_that_the_engine_took_back_is_refused() -> None:
     # GIVEN a remote manager that cannot be reached, in the words of the same library
-    engine = Scripted(refusal(500, f"{RPC}Unavailable desc = connection error: dial tcp: connection refused"))
+    engine = Scripted(status_error(500, f"{RPC}Unavailable desc = connection error: dial tcp: connection refused"))
     # THEN the engine's own part in the swarm is settled
     assert (await _apply("swarm join --token t a:2377", engine)).state is OutcomeState.REFUSED
 
@@ -273,7 +273,7 @@ async def test_a_change_that_a_manager_sent_twice_is_done() -> None:
 async def test_a_create_that_a_manager_sent_twice_is_done(image: str, state: OutcomeState) -> None:
     # GIVEN a name that is taken by the time the engine decides, by our own service or by another one
     taken = "name conflicts with an existing object: service new already exists"
-    engine = Scripted(refusal(409, f"{RPC}AlreadyExists desc = {taken}"))
+    engine = Scripted(status_error(409, f"{RPC}AlreadyExists desc = {taken}"))
     compiled = await compiled_line("service create --name new nginx", engine)
     there = await compiled_line(f"service create --name new {image}", engine)
     engine.reads["/services/new"] = {"ID": "abc", "Spec": there.writes[0].body}
@@ -290,7 +290,7 @@ async def test_a_create_that_cannot_be_found_is_unknown_and_not_sent_again() -> 
     outcome = await _apply("service create --name new nginx", engine)
     # THEN it is said so
     assert outcome.state is OutcomeState.UNKNOWN
-    assert "was not sent again" in outcome.sentence
+    assert "was not sent again" in outcome.message
     assert len(engine.sent) == 1
 
 
@@ -353,7 +353,7 @@ async def test_an_update_that_was_not_done_is_seen_behind_a_version_that_moved()
 
     outcome = await _apply("service update --env-add A=5 web", Scripted(lost))
     # THEN what is known of it is said
-    assert (outcome.state, "So far it is not done" in outcome.sentence) == (OutcomeState.UNKNOWN, True)
+    assert (outcome.state, "So far it is not done" in outcome.message) == (OutcomeState.UNKNOWN, True)
 
 
 async def test_the_connection_is_made_again_to_look() -> None:
@@ -383,7 +383,7 @@ async def test_what_follows_a_lost_answer_is_sent_when_it_was_found_done() -> No
     # THEN each was sent once, and how it was is said
     assert [path for _, path, _ in engine.sent] == ["/networks/a", "/networks/b", "/networks/c"]
     assert outcome.state is OutcomeState.DONE
-    assert "The answer was lost" in outcome.sentence
+    assert "The answer was lost" in outcome.message
 
 
 async def test_the_id_of_a_service_whose_answer_was_lost_is_looked_up() -> None:
@@ -408,13 +408,13 @@ async def test_what_is_not_known_is_looked_for_again_when_the_engine_is_back() -
 
     async def reconnect() -> None: ...
 
-    found = await look_again(outcome, compiled, engine, reconnect, NoWait())
+    found = await recheck(outcome, compiled, engine, reconnect, NoWait())
     # THEN that is known, the rest was not sent, and nothing was sent twice
-    assert (found.state, found.sentence) == (OutcomeState.REFUSED, "2 of 3 done; the rest was not sent.")
+    assert (found.state, found.message) == (OutcomeState.REFUSED, "2 of 3 done; the rest was not sent.")
     assert [path for _, path, _ in engine.sent] == ["/networks/a", "/networks/b"]
     # and what is still not known stays so
     engine.reads["/networks/b"] = {"Id": "b"}
-    assert (await look_again(outcome, compiled, engine, reconnect, NoWait())).state is OutcomeState.UNKNOWN
+    assert (await recheck(outcome, compiled, engine, reconnect, NoWait())).state is OutcomeState.UNKNOWN
 
 
 # -- what a command is for to show -------------------------------------------------------------------------------
@@ -427,7 +427,7 @@ async def test_a_new_swarm_shows_its_join_lines() -> None:
     engine.reads["/swarm"] = {"JoinTokens": {"Worker": "SWMTKN-w", "Manager": "SWMTKN-m"}}
     outcome = await _apply("swarm init", engine)
     # THEN both lines are shown, and none of them is in what may be printed or written
-    assert outcome.shown["worker"] == "docker swarm join --token SWMTKN-w 10.0.0.1:2377"
+    assert outcome.output["worker"] == "docker swarm join --token SWMTKN-w 10.0.0.1:2377"
     assert "SWMTKN" not in repr(outcome)
 
 
@@ -436,8 +436,8 @@ async def test_turning_autolock_on_shows_the_key_once() -> None:
     on = await _apply("swarm update --autolock", Scripted())
     again = await _apply("swarm update --autolock", Scripted(autolock=True))
     # THEN the key is shown the first time
-    assert on.shown == {"unlock-key": "SWMKEY-1-xxx"}
-    assert again.shown == {}
+    assert on.output == {"unlock-key": "SWMKEY-1-xxx"}
+    assert again.output == {}
 
 
 # -- the engine's words ------------------------------------------------------------------------------------------
@@ -481,7 +481,7 @@ async def test_turning_autolock_on_shows_the_key_once() -> None:
 )
 def test_the_engines_refusals_are_translated_where_they_are_unclear(said: str, flag: str, words: str) -> None:
     # WHEN the engine says it
-    found = explained(ApiError("As it stands.", status=400, original=said))
+    found = explain_error(ApiError("As it stands.", status=400, original=said))
     # THEN its field is known, and unclear words are replaced
     assert found.flag == flag
-    assert words in found.sentence
+    assert words in found.message

@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from backends.change.service.changes import changes
-from backends.change.stack.compose_file import ComposeFile, explained, silent_values, without_variables
-from backends.change.stack.memory import deployed, keep, recall
-from backends.change.stack.settled import settled
-from backends.change.stack.written import WrittenStack, written
+from backends.change.stack.compose_file import ComposeFile, blame_missing_variables, locate_cli_error, variable_warnings
+from backends.change.stack.export import ExportedStack, export_stack
+from backends.change.stack.last_deploy import deploy_record, load_deploy, save_deploy
+from backends.change.stack.reconcile import reconciled_spec
 
 FILE = ComposeFile(
     "/srv/shop/compose.yaml",
@@ -54,7 +54,7 @@ secrets:
 )
 def test_an_error_finds_its_line(said: str, line: int, instead: str) -> None:
     # WHEN the docker CLI refuses a file, of which it mostly names no line
-    found = explained(said, [FILE])
+    found = locate_cli_error(said, [FILE])
     # THEN the error stands there, with what would be right
     assert (found.file.line if found.file is not None else 0) == line
     assert found.instead == instead
@@ -62,11 +62,13 @@ def test_an_error_finds_its_line(said: str, line: int, instead: str) -> None:
 
 def test_a_tab_is_named_and_values_are_not_repeated() -> None:
     # GIVEN a file with a tab, whose error the CLI may place one line too low
-    found = explained("yaml: line 3: found a tab", [ComposeFile("a.yaml", "services:\n  web:\n\timage: nginx\n")])
+    found = locate_cli_error(
+        "yaml: line 3: found a tab", [ComposeFile("a.yaml", "services:\n  web:\n\timage: nginx\n")]
+    )
     assert found.file is not None
     assert (found.file.line, found.instead) == (3, "indent with blanks, not tabs")
     # WHEN an error repeats a value, THEN that is left out
-    assert "hunter2" not in explained('invalid value: parsing "hunter2": invalid syntax', [FILE]).sentence
+    assert "hunter2" not in locate_cli_error('invalid value: parsing "hunter2": invalid syntax', [FILE]).message
 
 
 @pytest.mark.parametrize(
@@ -87,14 +89,14 @@ def test_a_missing_variable_is_named(said: str, sentence: str, instead: str | No
     # GIVEN an image out of variables, of which only one has a value
     file = ComposeFile("a.yaml", 'services:\n  a:\n    image: "$REG/${NAME}:${TAG}"\n')
     # WHEN the CLI refuses what became of it, THEN the missing ones are named; another error stays as it is
-    found = without_variables(explained(said, [file]), {"NAME": "web"})
-    assert found.sentence == sentence
+    found = blame_missing_variables(locate_cli_error(said, [file]), {"NAME": "web"})
+    assert found.message == sentence
     assert instead is None or (found.instead, found.file and found.file.line) == (instead, 3)
 
 
 def test_silent_values_are_told() -> None:
     # WHEN a variable is missing, and an empty value has the name of one of ours
-    told = list(silent_values(FILE, {"LANG": "en_GB.UTF-8"}))
+    told = list(variable_warnings(FILE, {"LANG": "en_GB.UTF-8"}))
     # THEN both are said with their line, without the value
     assert [text.partition(" ")[2].partition(":")[0] for text in told] == ["8", "8"]
     assert "MODE is not set" in told[0]
@@ -120,7 +122,7 @@ def service_with(line: str) -> ComposeFile:
     ],
 )
 def test_a_dollar_in_a_secret_is_reported_by_its_key(line: str, key: str) -> None:
-    assert list(silent_values(service_with(line), {})) == [
+    assert list(variable_warnings(service_with(line), {})) == [
         f"Line 4: a $ in {key} starts a variable that is not set, and becomes empty; "
         "write $$ for a literal $, in quotes too."
     ]
@@ -131,7 +133,7 @@ def test_a_dollar_in_a_secret_is_reported_by_its_key(line: str, key: str) -> Non
     [("TOKEN=${MINE}", "MINE"), ("TOKEN=$TOKEN", "TOKEN"), ("A=pg://u:${DB_PW}@db", "DB_PW"), ("A=pg://u:p@$DB", "DB")],
 )
 def test_a_variable_that_is_meant_as_one_is_named(value: str, name: str) -> None:
-    warnings = silent_values(service_with(f"environment: ['{value}']"), {})
+    warnings = variable_warnings(service_with(f"environment: ['{value}']"), {})
     assert list(warnings) == [f"Line 4: {name} is not set, and becomes empty."]
 
 
@@ -150,13 +152,15 @@ def test_a_variable_that_is_meant_as_one_is_named(value: str, name: str) -> None
     ],
 )
 def test_an_error_in_a_secret_names_key_and_fix(value: str, message: str, sentence: str, fix: str) -> None:
-    error = explained(message, [service_with(f"environment:\n      DB_PW: {value}")])
-    assert (error.sentence, error.file and error.file.line) == (f"The value of DB_PW {sentence}", 5)
+    error = locate_cli_error(message, [service_with(f"environment:\n      DB_PW: {value}")])
+    assert (error.message, error.file and error.file.line) == (f"The value of DB_PW {sentence}", 5)
     assert fix in error.instead
 
 
 def test_an_unknown_anchor_outside_secrets_is_named() -> None:
-    assert "'base'" in explained("yaml: unknown anchor 'base' referenced", [service_with("deploy: *base")]).sentence
+    assert (
+        "'base'" in locate_cli_error("yaml: unknown anchor 'base' referenced", [service_with("deploy: *base")]).message
+    )
 
 
 def test_the_lines_of_a_secret_block_are_hidden() -> None:
@@ -166,13 +170,13 @@ def test_the_lines_of_a_secret_block_are_hidden() -> None:
 
 def test_only_values_have_variables() -> None:
     file = ComposeFile("a.yaml", "x-a: {k$KEY: 1}  # $COMMENT\nx-b: |\n  one\n  # $VALUE\n")
-    assert list(silent_values(file, {})) == ["Line 4: VALUE is not set, and becomes empty."]
+    assert list(variable_warnings(file, {})) == ["Line 4: VALUE is not set, and becomes empty."]
 
 
 @pytest.mark.parametrize("environment", ["[PASSWORD=]", "[PASSWORD]", "{PASSWORD: ~}", "{PASSWORD: }"])
 def test_an_empty_variable_is_reported_in_every_form(environment: str) -> None:
     file = ComposeFile("a.yaml", f"services:\n  db:\n    environment: {environment}\n")
-    assert list(silent_values(file, {"PASSWORD": "mine"})) == [
+    assert list(variable_warnings(file, {"PASSWORD": "mine"})) == [
         "Line 3: PASSWORD of db is empty: docker fills in your own variable of that name."
     ]
 
@@ -221,12 +225,12 @@ def posted(**more: Any) -> dict[str, Any]:
 def test_what_the_engine_fills_in_is_no_difference() -> None:
     # WHEN a file says what is there, THEN the spec stays as it is
     networks = {"shop_front": "n1"}
-    assert settled(STORED, posted(), networks) is STORED
+    assert reconciled_spec(STORED, posted(), networks) is STORED
     # WHEN it leaves the replicas out, THEN they go back to one, and only they differ
-    after = settled(STORED, posted(Mode={"Replicated": {}}), networks)
+    after = reconciled_spec(STORED, posted(Mode={"Replicated": {}}), networks)
     assert [(change.path[-1], change.after) for change in changes(STORED, after)] == [("Replicas", 1)]
     # and what it leaves out goes
-    assert "UpdateConfig" not in settled(STORED, posted(UpdateConfig=None), networks)
+    assert "UpdateConfig" not in reconciled_spec(STORED, posted(UpdateConfig=None), networks)
 
 
 def _with(spec: dict[str, Any], **fields: Any) -> dict[str, Any]:
@@ -239,9 +243,9 @@ def test_defaults_of_ports_restarts_and_updates_are_no_difference() -> None:
     stored, sent = copy.deepcopy(STORED), posted(EndpointSpec={"Ports": [{"TargetPort": 80}]})
     stored["TaskTemplate"]["RestartPolicy"] = {"Condition": "any", "MaxAttempts": 3}
     sent["TaskTemplate"]["RestartPolicy"] = {"MaxAttempts": 3}
-    assert settled(stored, sent, {"shop_front": "n1"}) is stored
+    assert reconciled_spec(stored, sent, {"shop_front": "n1"}) is stored
     # and a field that this engine does not have is none either
-    assert settled(stored, _with(sent, OomScoreAdj=5), {"shop_front": "n1"}, "1.41") is stored
+    assert reconciled_spec(stored, _with(sent, OomScoreAdj=5), {"shop_front": "n1"}, "1.41") is stored
 
 
 @pytest.mark.parametrize(
@@ -254,7 +258,7 @@ def test_defaults_of_ports_restarts_and_updates_are_no_difference() -> None:
     ],
 )
 def test_a_zero_value_or_an_order_that_matters_is_written(stored: dict[str, Any], sent: dict[str, Any]) -> None:
-    after = settled(_with(STORED, **stored), _with(posted(), **sent), {"shop_front": "n1"})
+    after = reconciled_spec(_with(STORED, **stored), _with(posted(), **sent), {"shop_front": "n1"})
     assert after == _with(STORED, **sent)
 
 
@@ -263,12 +267,12 @@ def test_a_change_outside_the_tasks_leaves_their_template_as_it_is() -> None:
     stored = copy.deepcopy(STORED)
     stored["TaskTemplate"]["Placement"] = {"Platforms": [{"Architecture": "amd64", "OS": "linux"}]}
     # WHEN only the replicas change, THEN nothing differs that would restart a task
-    after = settled(stored, posted(Mode={"Replicated": {"Replicas": 0}}), {"shop_front": "n1"})
+    after = reconciled_spec(stored, posted(Mode={"Replicated": {"Replicas": 0}}), {"shop_front": "n1"})
     assert after == stored | {"Mode": {"Replicated": {"Replicas": 0}}}
 
 
 def test_another_mode_is_a_difference() -> None:
-    after = settled(STORED | {"Mode": {"Global": {}}}, posted(Mode={"GlobalJob": {}}), {"shop_front": "n1"})
+    after = reconciled_spec(STORED | {"Mode": {"Global": {}}}, posted(Mode={"GlobalJob": {}}), {"shop_front": "n1"})
     assert after["Mode"] == {"GlobalJob": {}}
 
 
@@ -276,30 +280,30 @@ def test_another_mode_is_a_difference() -> None:
 def test_what_was_changed_by_hand_is_known(tmp_path: Path, on_disk: bool) -> None:
     # GIVEN a deploy that was remembered
     state = str(tmp_path) if on_disk else ""
-    keep(state, "swarm", "shop", deployed("docker stack deploy -c /a shop", {"shop_web": STORED}))
-    last = recall(state, "swarm", "shop")
+    save_deploy(state, "swarm", "shop", deploy_record("docker stack deploy -c /a shop", {"shop_web": STORED}))
+    last = load_deploy(state, "swarm", "shop")
     assert last.line == "docker stack deploy -c /a shop"
     # WHEN somebody scaled it, and the file has another image
     scaled = STORED | {"Mode": {"Replicated": {"Replicas": 7}}}
-    after = settled(scaled, posted(Labels={}), {})
+    after = reconciled_spec(scaled, posted(Labels={}), {})
     # THEN only the replicas were changed by hand
-    assert last.by_hand("shop_web", scaled, after) == {("Mode", "Replicated", "Replicas")}
+    assert last.manual_changes("shop_web", scaled, after) == {("Mode", "Replicated", "Replicas")}
     # and the file keeps no value, and is for us alone
     if on_disk:
         (file,) = tmp_path.iterdir()
         assert "nginx" not in file.read_text()
         assert file.stat().st_mode & 0o777 == 0o600
-    keep(state, "swarm", "shop", None)
-    assert recall(state, "swarm", "shop").line == ""
+    save_deploy(state, "swarm", "shop", None)
+    assert load_deploy(state, "swarm", "shop").line == ""
 
 
-def _written() -> WrittenStack:
+def _written() -> ExportedStack:
     label = {"com.docker.stack.namespace": "shop"}
     network = {"Id": "n1", "Name": "shop_front", "Driver": "overlay", "Labels": label}
     config = {"ID": "c1", "Spec": {"Name": "shop_x", "Labels": label, "Data": "aGk="}}
     spec = copy.deepcopy(STORED)
     spec["TaskTemplate"]["ContainerSpec"]["Groups"] = ["wheel"]
-    return written("shop", [spec], [network], [config])
+    return export_stack("shop", [spec], [network], [config])
 
 
 def test_a_stack_is_written_as_a_file(tmp_path: Path) -> None:
@@ -324,9 +328,9 @@ def test_a_stack_is_written_as_a_file(tmp_path: Path) -> None:
     assert not (tmp_path / "b.yaml").exists()
 
 
-def _written_with(**fields: Any) -> WrittenStack:
+def _written_with(**fields: Any) -> ExportedStack:
     spec = _with(STORED, Configs=None, **fields)
-    return written("shop", [spec], [{"Id": "n1", "Name": "front"}], [])
+    return export_stack("shop", [spec], [{"Id": "n1", "Name": "front"}], [])
 
 
 def test_volumes_get_distinct_plain_keys() -> None:
@@ -354,7 +358,7 @@ def test_every_field_that_cannot_be_written_is_named() -> None:
     spec["EndpointSpec"]["Ports"][0]["Name"] = "http"
     spec |= {"Mode": {"ReplicatedJob": {"MaxConcurrent": 2, "TotalCompletions": 6}}, "Future": {"Field": "x"}}
     network = {"Id": "n1", "Name": "shop_front", "Labels": STORED["Labels"], "EnableIPv6": True}
-    assert sorted(written("shop", [spec], [network], []).lost) == [
+    assert sorted(export_stack("shop", [spec], [network], []).lost) == [
         "DNSConfig.Options of web",
         "EnableIPv6 of network shop_front",
         "EndpointSpec.Ports[0].Name of web",
@@ -371,6 +375,6 @@ def test_every_field_that_cannot_be_written_is_named() -> None:
 def test_an_empty_variable_is_written_so_that_docker_does_not_fill_it_in() -> None:
     spec = copy.deepcopy(STORED)
     spec["TaskTemplate"]["ContainerSpec"]["Env"] = ["HTTP_PROXY=", "PRICE=$5="]
-    text = written("shop", [spec], [], []).text
+    text = export_stack("shop", [spec], [], []).text
     assert yaml.safe_load(text)["services"]["web"]["environment"] == {"HTTP_PROXY=": None, "PRICE": "$$5="}
-    assert list(silent_values(ComposeFile("a.yaml", text), {"HTTP_PROXY": "mine"})) == []
+    assert list(variable_warnings(ComposeFile("a.yaml", text), {"HTTP_PROXY": "mine"})) == []

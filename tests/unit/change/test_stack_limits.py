@@ -15,7 +15,7 @@ SERVICES = "services: {a: {image: busybox}}\n"
 PROGRAM = """
 import json, os, resource, sys
 from backends.change.cli.flag_error import BadCommand
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import Surroundings
 from backends.change.stack.compose_file import explained, silent_values
 from backends.change.stack.limits import check_referenced_files, checked_file
 

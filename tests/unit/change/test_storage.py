@@ -9,7 +9,7 @@ import pytest
 
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
-from backends.engine.answers import refusal
+from backends.engine.responses import status_error
 from backends.model import Container, ContainerMount, Image, Kind, Network, Service, Snapshot, Volume
 from tests.unit.change.planned import planned, undo_line
 from tests.unit.change.scripted import NoWait, Scripted
@@ -64,7 +64,7 @@ def _known() -> Snapshot:
 )
 def test_what_is_in_use_is_not_removed(line: str, error: str) -> None:
     found = planned(line, _known())
-    assert [one.sentence for one in found.errors] == ([error] if error else [])
+    assert [one.message for one in found.errors] == ([error] if error else [])
 
 
 @pytest.mark.parametrize(
@@ -115,6 +115,6 @@ async def test_what_is_gone_before_its_turn_counts_as_removed(line: str, status:
     assert compiled is not None
     assert len(compiled.writes) > 1
     # WHEN it is sent THEN the rest goes all the same, and nothing is called refused
-    engine = Scripted(refusal(status, said))
+    engine = Scripted(status_error(status, said))
     outcome = await send(compiled, engine, clock=NoWait())
     assert (outcome.state, len(outcome.done)) == (OutcomeState.DONE, len(compiled.writes))

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from backends.change.cli.pflags import value_error
-from backends.change.cli.places import place_in_words
+from backends.change.cli.positions import locate_in_words
 from backends.change.line import parse_words
 from backends.change.request import Request
 from backends.change.steps import Compiled
@@ -111,12 +111,12 @@ def test_what_is_refused_is_told_well_and_at_its_place(name: str) -> None:
             continue
         # GIVEN a line that is refused
         line = shlex.join(row["argv"])
-        for error in place_in_words(found, row["argv"]):
+        for error in locate_in_words(found, row["argv"]):
             # THEN it is told in one line of a length that can be read
-            assert error.sentence.isprintable(), line
-            assert len(error.sentence) < 600, line
+            assert error.message.isprintable(), line
+            assert len(error.message) < 600, line
             # and where, unless something is missing, or it is about the state of the swarm
-            missing = "argument" in error.sentence or not error.flag
+            missing = "argument" in error.message or not error.flag
             assert error.start >= 0 or missing, (line, error)
             assert error.start < error.end <= len(line) or missing, (line, error)
         # and nothing has been changed
@@ -132,8 +132,6 @@ def test_a_field_of_a_form_is_refused_as_the_flag_of_a_line(verb: Any) -> None:
             # WHEN one is given in a field, and in a line
             field = value_error(flag, value)
             line = parse_words(["docker", *verb.words, f"--{flag.name}={value}"])
-            told = (
-                [] if isinstance(line, Request) else [e.sentence for e in line if e.sentence.startswith("invalid arg")]
-            )
+            told = [] if isinstance(line, Request) else [e.message for e in line if e.message.startswith("invalid arg")]
             # THEN both take it, or refuse it in the same words
-            assert told == ([] if field is None else [field.sentence]), (flag.name, value)
+            assert told == ([] if field is None else [field.message]), (flag.name, value)

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from backends.change.run.overwritten import overwritten
-from backends.change.service.convergence import Progress, Watch, judge
+from backends.change.service.convergence import ConvergenceState, Watch, evaluate_convergence
 from backends.change.steps import SpecChange
 from backends.model import Kind, Mode, RestartPolicy, Snapshot, Task, UpdateStatus
 from backends.rollouts.rollout import Phase, rollout
@@ -38,13 +38,16 @@ def _ended(id: str, slot: int, state: str = "complete", node: str = "mgr", **mor
 @pytest.mark.parametrize("policy", [ONCE, RestartPolicy(condition="none"), RestartPolicy(max_attempts=1)])
 def test_a_completed_one_shot_service_ends_the_wait_and_is_complete(policy: RestartPolicy) -> None:
     snapshot = _world(_ended("a", 1), _ended("b", 2), restart=policy)
-    standing = judge(CREATE, snapshot, elapsed=4.0)
-    assert (standing.progress, standing.completed) == (Progress.CONVERGED, 2)
+    standing = evaluate_convergence(CREATE, snapshot, elapsed=4.0)
+    assert (standing.progress, standing.completed) == (ConvergenceState.CONVERGED, 2)
     assert _health(snapshot).word == "complete"
 
 
 def test_a_completed_task_that_is_restarted_does_not_end_the_wait() -> None:
-    assert judge(CREATE, _world(_ended("a", 1), _ended("b", 2)), elapsed=9.0).progress is Progress.WORKING
+    assert (
+        evaluate_convergence(CREATE, _world(_ended("a", 1), _ended("b", 2)), elapsed=9.0).progress
+        is ConvergenceState.WORKING
+    )
 
 
 def test_a_server_that_exited_with_zero_is_not_complete() -> None:
@@ -54,7 +57,7 @@ def test_a_server_that_exited_with_zero_is_not_complete() -> None:
 
 def test_one_failed_replica_fails_a_one_shot_service() -> None:
     snapshot = _world(_ended("a", 1), _ended("b", 2, "failed"), restart=RestartPolicy(condition="none"))
-    assert judge(CREATE, snapshot, elapsed=4.0).progress is Progress.FAILED
+    assert evaluate_convergence(CREATE, snapshot, elapsed=4.0).progress is ConvergenceState.FAILED
     assert _health(snapshot).word == "failing"
 
 
@@ -62,11 +65,14 @@ def test_a_paused_update_of_a_one_shot_service_is_done_only_if_every_replica_ran
     old = (_ended("old1", 1), _ended("old2", 2))
     new = (_ended("new1", 1, created=NOW), _ended("new2", 2, created=NOW))
     paused = UpdateStatus(state="paused", started=NOW)
-    assert judge(UPDATE, _world(*old, restart=ONCE), elapsed=1.0).progress is Progress.WORKING
-    assert judge(UPDATE, _world(*old, *new, restart=ONCE, update=paused)).progress is Progress.CONVERGED
-    partial = judge(UPDATE, _world(*old, new[0], restart=ONCE, update=paused))
-    assert partial.progress is Progress.PAUSED
-    assert "after 1 of 2 tasks" in partial.sentence
+    assert evaluate_convergence(UPDATE, _world(*old, restart=ONCE), elapsed=1.0).progress is ConvergenceState.WORKING
+    assert (
+        evaluate_convergence(UPDATE, _world(*old, *new, restart=ONCE, update=paused)).progress
+        is ConvergenceState.CONVERGED
+    )
+    partial = evaluate_convergence(UPDATE, _world(*old, new[0], restart=ONCE, update=paused))
+    assert partial.progress is ConvergenceState.PAUSED
+    assert "after 1 of 2 tasks" in partial.message
 
 
 def test_a_finished_global_job_is_complete_without_its_tasks() -> None:
@@ -77,14 +83,14 @@ def test_a_finished_global_job_is_complete_without_its_tasks() -> None:
 def test_a_global_job_that_failed_on_one_node_is_not_complete() -> None:
     tasks = (_ended("a", 0, desired_state="complete"), _ended("b", 0, "failed", "w1"))
     snapshot = _world(*tasks, mode=Mode.GLOBAL_JOB, replicas=None, desired=0, completed=1)
-    assert judge(CREATE, snapshot, elapsed=4.0).progress is Progress.FAILED
+    assert evaluate_convergence(CREATE, snapshot, elapsed=4.0).progress is ConvergenceState.FAILED
     assert _health(snapshot).word == "failing"
 
 
 def test_an_earlier_run_of_a_job_does_not_count() -> None:
     earlier = _ended("a", 1, desired_state="complete")
     snapshot = _world(earlier, mode=Mode.REPLICATED_JOB, replicas=1, iteration=1)
-    assert judge(CREATE, snapshot, elapsed=9.0).progress is Progress.WORKING
+    assert evaluate_convergence(CREATE, snapshot, elapsed=9.0).progress is ConvergenceState.WORKING
 
 
 def test_errors_of_a_spec_that_was_rolled_back_do_not_fail_a_later_change() -> None:
@@ -93,7 +99,10 @@ def test_errors_of_a_spec_that_was_rolled_back_do_not_fail_a_later_change() -> N
     updating = _world(*failed, starting, replicas=1, update=UpdateStatus(state="updating", started=NOW - 2))
     assert (_health(updating).word, _health(updating).error) == ("updating", "")
     watch = Watch("s-web", False, frozenset(t.id for t in failed), 0.0, version=8)
-    assert judge(watch, _world(*failed, starting, replicas=1), elapsed=4.0).progress is Progress.WORKING
+    assert (
+        evaluate_convergence(watch, _world(*failed, starting, replicas=1), elapsed=4.0).progress
+        is ConvergenceState.WORKING
+    )
     second = msgspec.structs.replace(starting, slot=2)
     assert _health(_world(*failed, task("ok", "s-web", 1, "mgr"), second, updated=NOW - 2)).word == "starting"
 
@@ -107,15 +116,18 @@ GLOBAL: dict[str, Any] = {"mode": Mode.GLOBAL, "replicas": None}
 @pytest.mark.parametrize(("watch", "status"), [(CREATE, {}), (UPDATE, {}), (ROLLBACK, LEFT_OPEN)])
 def test_a_service_that_no_node_can_run_ends_the_wait_and_says_so(mode: Mode, watch: Watch, status: Any) -> None:
     snapshot = _world(mode=mode, replicas=None, desired=0, constraints=("node.labels.none==1",), **status)
-    assert judge(watch, snapshot, elapsed=1.0).progress is Progress.WORKING
-    standing = judge(watch, snapshot, elapsed=4.0)
-    assert (standing.progress, standing.note) == (Progress.CONVERGED, "no node can run web")
+    assert evaluate_convergence(watch, snapshot, elapsed=1.0).progress is ConvergenceState.WORKING
+    standing = evaluate_convergence(watch, snapshot, elapsed=4.0)
+    assert (standing.progress, standing.note) == (ConvergenceState.CONVERGED, "no node can run web")
 
 
 def test_a_job_without_tasks_ends_the_wait_only_if_none_will_come() -> None:
-    assert judge(UPDATE, _world(mode=Mode.REPLICATED_JOB, replicas=0)).progress is Progress.CONVERGED
+    assert (
+        evaluate_convergence(UPDATE, _world(mode=Mode.REPLICATED_JOB, replicas=0)).progress
+        is ConvergenceState.CONVERGED
+    )
     waiting = _world(mode=Mode.GLOBAL_JOB, replicas=None, desired=0)
-    assert judge(UPDATE, waiting, elapsed=60.0).progress is Progress.WORKING
+    assert evaluate_convergence(UPDATE, waiting, elapsed=60.0).progress is ConvergenceState.WORKING
 
 
 @pytest.mark.parametrize("watch", [ROLLBACK, replace(ROLLBACK, replaces=False, written=False)])
@@ -124,10 +136,13 @@ def test_a_rollback_that_swarm_leaves_open_is_judged_by_its_tasks(watch: Watch) 
         return _world(*tasks, constraints=("node.id==mgr",), **GLOBAL, **LEFT_OPEN)
 
     new, old = task("new", "s-web", 0, "mgr", created=NOW + 1), task("old1", "s-web", 0, "mgr", created=NOW - 9)
-    assert judge(watch, world_of(new), elapsed=9.0, steady=1.0).progress is Progress.WORKING
-    assert judge(watch, world_of(new), elapsed=9.0, steady=6.0).progress is Progress.CONVERGED
-    assert judge(watch, world_of(old), elapsed=9.0, steady=6.0).progress is Progress.WORKING
-    assert judge(watch, world_of(_ended("new", 0, "failed", created=NOW + 1))).progress is Progress.FAILED
+    assert evaluate_convergence(watch, world_of(new), elapsed=9.0, steady=1.0).progress is ConvergenceState.WORKING
+    assert evaluate_convergence(watch, world_of(new), elapsed=9.0, steady=6.0).progress is ConvergenceState.CONVERGED
+    assert evaluate_convergence(watch, world_of(old), elapsed=9.0, steady=6.0).progress is ConvergenceState.WORKING
+    assert (
+        evaluate_convergence(watch, world_of(_ended("new", 0, "failed", created=NOW + 1))).progress
+        is ConvergenceState.FAILED
+    )
     assert (_health(world_of(new)).word, _health(world_of(old)).word) == ("healthy", "updating")
 
 
@@ -143,11 +158,13 @@ def test_the_rollout_view_ends_a_rollback_that_swarm_leaves_open() -> None:
 def test_tasks_that_a_rollout_leaves_alone_do_not_keep_it_waiting() -> None:
     completed = UpdateStatus(state="completed", started=NOW)
     tasks = (task("new", "s-web", 1, "mgr", created=NOW), task("old2", "s-web", 2, "w1"))
-    assert judge(UPDATE, _world(*tasks, update=completed)).progress is Progress.CONVERGED
+    assert evaluate_convergence(UPDATE, _world(*tasks, update=completed)).progress is ConvergenceState.CONVERGED
     snapshot = _world(task("old1", "s-web", 0, "w1"), constraints=("node.id==w1",), **GLOBAL, **LEFT_OPEN)
     paused = msgspec.structs.replace(snapshot.nodes["w1"], availability="pause")
-    standing = judge(ROLLBACK, replace(snapshot, nodes={**snapshot.nodes, "w1": paused}), elapsed=9.0, steady=9.0)
-    assert (standing.progress, standing.note) == (Progress.CONVERGED, "web keeps its old task on paused w1")
+    standing = evaluate_convergence(
+        ROLLBACK, replace(snapshot, nodes={**snapshot.nodes, "w1": paused}), elapsed=9.0, steady=9.0
+    )
+    assert (standing.progress, standing.note) == (ConvergenceState.CONVERGED, "web keeps its old task on paused w1")
     active = msgspec.structs.replace(paused, availability="active", updated=NOW + 60)
     assert _health(replace(snapshot, nodes={**snapshot.nodes, "w1": active})).word == "healthy"
 

@@ -93,7 +93,7 @@ def test_secrets_of_before_are_not_in_what_is_shown() -> None:
     # WHEN it is changed
     found = planned("service update --env-add DB_PASSWORD=other web", service=spec)
     # THEN neither value is told
-    told = " ".join((*found.lines, found.shown, dict(found.facts)["undo"]))
+    told = " ".join((*found.lines, found.redacted_command, dict(found.facts)["undo"]))
     assert "hunter2" not in told
     assert "other" not in told.replace("one after the other", "")
     assert "env DB_PASSWORD: *** → ***." in found.lines

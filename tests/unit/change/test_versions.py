@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.data.verbs import ConfigCreate, SecretCreate
-from backends.change.data.versions import moved, next_name, references
+from backends.change.data.versions import next_name, references, rotation_update
 from backends.change.line import parse_line, render
 from backends.change.plan import compile_request
 from backends.change.request import Request
@@ -59,7 +59,7 @@ def test_a_service_keeps_path_owner_and_mode() -> None:
     # GIVEN a service that has a config in two places, and another config
     held = references(SPEC, "config", "conf")
     # WHEN it moves over to the next version
-    update = moved("web", held, "config", "conf", "conf_v2")
+    update = rotation_update("web", held, "config", "conf", "conf_v2")
     # THEN that is in the same places, with the same owner and mode
     assert render(update) == (
         "docker service update --config-rm conf --config-add "
@@ -69,8 +69,8 @@ def test_a_service_keeps_path_owner_and_mode() -> None:
 
 def test_the_id_of_what_is_made_first_is_put_in_later() -> None:
     # GIVEN an update that needs a config which is made before it
-    update = moved("web", references(SPEC, "config", "conf"), "config", "conf", "missing_v2")
-    around = Surroundings(coming=frozenset({("config", "missing_v2")}))
+    update = rotation_update("web", references(SPEC, "config", "conf"), "config", "conf", "missing_v2")
+    around = CommandEnvironment(pending=frozenset({("config", "missing_v2")}))
     compiled = asyncio.run(compile_request(update, StandIn(service=SPEC), around))
     assert isinstance(compiled, Compiled)
     assert awaited_id("config", "missing_v2") in json.dumps(compiled.writes[0].body)
@@ -89,7 +89,7 @@ def test_too_much_content_is_refused_before_sending(request_of: type[ConfigCreat
         return asyncio.run(compile_request(request, StandIn()))
 
     assert isinstance(create(kib * 1024 - 1), Compiled)
-    assert create(kib * 1024)[0].sentence == (
+    assert create(kib * 1024)[0].message == (
         f"The text has {kib:,} KiB, and a {request_of.noun} holds less than {kib:,} KiB"
     )
 

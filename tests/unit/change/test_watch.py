@@ -11,11 +11,11 @@ import msgspec
 import pytest
 
 from backends.change.line import parse_line
-from backends.change.node.watch import NodeWatch, judge_node
+from backends.change.node.watch import NodeWatch, evaluate_node
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.watch import ChangeWatcher, Goal, is_watched, told, watch_all, watches
-from backends.change.service.convergence import Convergence, Progress, Watch, judge
+from backends.change.run.watch import ChangeWatcher, Goal, is_watched, progress_text, watch_all, watches
+from backends.change.service.convergence import Convergence, ConvergenceState, Watch, evaluate_convergence
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Changes, Key, Kind, Link, LinkState, ManagerStatus, Mode, Snapshot, UpdateStatus
 from tests.unit.change.world import NOW, by_id, task, world
@@ -45,10 +45,10 @@ def test_a_new_service_converges_when_all_ran_for_its_monitor_time() -> None:
     # GIVEN both tasks running
     snapshot = _world(*NEW_TASKS)
     # THEN they are watched for five seconds first
-    waiting = judge(CREATE, snapshot, elapsed=4.0, steady=1.0)
-    assert (waiting.progress, waiting.running, waiting.wanted, waiting.wait) == (Progress.WORKING, 2, 2, 4.0)
-    assert waiting.sentence == "2 of 2 running; watching them for 5 s."
-    assert judge(CREATE, snapshot, elapsed=9.0, steady=5.0).progress is Progress.CONVERGED
+    waiting = evaluate_convergence(CREATE, snapshot, elapsed=4.0, steady=1.0)
+    assert (waiting.progress, waiting.running, waiting.wanted, waiting.wait) == (ConvergenceState.WORKING, 2, 2, 4.0)
+    assert waiting.message == "2 of 2 running; watching them for 5 s."
+    assert evaluate_convergence(CREATE, snapshot, elapsed=9.0, steady=5.0).progress is ConvergenceState.CONVERGED
 
 
 def test_a_service_on_its_way_names_what_waits() -> None:
@@ -56,18 +56,20 @@ def test_a_service_on_its_way_names_what_waits() -> None:
     pending = task(
         "new2", "s-web", 2, "", "pending", error="no suitable node (host-mode port already in use on 3 nodes)"
     )
-    found = judge(CREATE, _world(NEW_TASKS[0], pending), elapsed=9.0)
+    found = evaluate_convergence(CREATE, _world(NEW_TASKS[0], pending), elapsed=9.0)
     # THEN the whole reason is told
-    assert found.progress is Progress.WORKING
+    assert found.progress is ConvergenceState.WORKING
     assert found.failures == (pending.error,)
-    assert "1 of 2 running. Last error: no suitable node" in found.sentence
+    assert "1 of 2 running. Last error: no suitable node" in found.message
     assert found.waiting == f"web cannot be placed: {pending.error}"
 
 
 def test_several_services_are_told_in_one_short_line() -> None:
     def line(*counts: tuple[int, int], sentence: str = "", failures: tuple[str, ...] = ()) -> str:
         goals = [Watch(f"s{n}", name=f"many_{n}") for n in range(len(counts))]
-        return told(goals, [Convergence(Progress.WORKING, sentence, *count, failures=failures) for count in counts])
+        return progress_text(
+            goals, [Convergence(ConvergenceState.WORKING, sentence, *count, failures=failures) for count in counts]
+        )
 
     # THEN those that lack tasks are named while they are few, with an error where there is one
     assert line((0, 1), (0, 2), (3, 3)) == "many_0 0 of 1, many_1 0 of 2"
@@ -84,40 +86,42 @@ def test_a_rollback_by_the_engine_is_no_success() -> None:
     # GIVEN a rollout that failed and was rolled back, with all old tasks running again
     failed = task("new1", "s-web", 1, "mgr", "failed", error="task: non-zero exit (1)", desired_state="shutdown")
     snapshot = _world(*OLD_TASKS, failed, update=_status("rollback_completed", "rollback completed"))
-    found = judge(UPDATE, snapshot, elapsed=20.0, steady=20.0)
+    found = evaluate_convergence(UPDATE, snapshot, elapsed=20.0, steady=20.0)
     # THEN the change is not there, and why is told
-    assert found.progress is Progress.ROLLED_BACK
-    assert "the change failed. task: non-zero exit (1)" in found.sentence
+    assert found.progress is ConvergenceState.ROLLED_BACK
+    assert "the change failed. task: non-zero exit (1)" in found.message
     # but a rollback that was asked for is
     asked = replace(UPDATE, rolling_back=True, old_tasks=UPDATE.old_tasks | {failed.id})
-    assert judge(asked, snapshot, elapsed=20.0).progress is Progress.CONVERGED
+    assert evaluate_convergence(asked, snapshot, elapsed=20.0).progress is ConvergenceState.CONVERGED
 
 
 def test_a_paused_rollout_is_an_end() -> None:
     # GIVEN a rollout that paused
     failed = task("new1", "s-web", 1, "mgr", "rejected", error="No such image: web:nosuch")
-    found = judge(UPDATE, _world(OLD_TASKS[1], failed, update=_status("paused", "update paused due to failure")))
+    found = evaluate_convergence(
+        UPDATE, _world(OLD_TASKS[1], failed, update=_status("paused", "update paused due to failure"))
+    )
     # THEN it says so with the task's own error
-    assert found.progress is Progress.PAUSED
-    assert found.sentence == "The update of web paused. No such image: web:nosuch"
-    assert judge(UPDATE, _world(update=_status("rollback_paused"))).progress is Progress.PAUSED
+    assert found.progress is ConvergenceState.PAUSED
+    assert found.message == "The update of web paused. No such image: web:nosuch"
+    assert evaluate_convergence(UPDATE, _world(update=_status("rollback_paused"))).progress is ConvergenceState.PAUSED
 
 
 def test_a_rollout_that_goes_on_over_failures_is_judged_by_what_runs() -> None:
     # GIVEN an update that the engine calls completed, with nothing running
     failed = [task(f"new{i}", "s-web", 1 + i % 2, "mgr", "failed", error="exit (1)", created=NOW + i) for i in range(4)]
-    found = judge(UPDATE, _world(*failed, update=_status("completed", "update completed")), elapsed=9.0)
+    found = evaluate_convergence(UPDATE, _world(*failed, update=_status("completed", "update completed")), elapsed=9.0)
     # THEN it failed
-    assert found.progress is Progress.FAILED
-    assert "No task of web runs: exit (1)" in found.sentence
+    assert found.progress is ConvergenceState.FAILED
+    assert "No task of web runs: exit (1)" in found.message
 
 
 def test_a_rollout_under_way_counts_only_the_new_tasks() -> None:
     # GIVEN one of two replaced
     leaving = msgspec.structs.replace(OLD_TASKS[0], desired_state="shutdown")
-    found = judge(UPDATE, _world(leaving, OLD_TASKS[1], NEW_TASKS[0], update=_status("updating")))
+    found = evaluate_convergence(UPDATE, _world(leaving, OLD_TASKS[1], NEW_TASKS[0], update=_status("updating")))
     # THEN one of two is done
-    assert (found.progress, found.running) == (Progress.WORKING, 1)
+    assert (found.progress, found.running) == (ConvergenceState.WORKING, 1)
 
 
 def test_a_global_service_that_restarts_is_told_of_by_all_its_nodes() -> None:
@@ -125,7 +129,7 @@ def test_a_global_service_that_restarts_is_told_of_by_all_its_nodes() -> None:
     count = sum(1 for node in world().nodes.values() if node.takes_tasks)
     snapshot = _world(update=_status("updating"), mode=Mode.GLOBAL, replicas=None, desired=count - 1, has_counts=True)
     # THEN
-    assert judge(UPDATE, snapshot).sentence == f"web is updating: 0 of {count} tasks replaced."
+    assert evaluate_convergence(UPDATE, snapshot).message == f"web is updating: 0 of {count} tasks replaced."
 
 
 def test_an_older_rollout_is_not_taken_for_ours() -> None:
@@ -133,17 +137,17 @@ def test_an_older_rollout_is_not_taken_for_ours() -> None:
     before = UpdateStatus(state="paused", started=5.0)
     snapshot = _world(*OLD_TASKS, update=before)
     # WHEN ours has not begun yet
-    assert judge(UPDATE, snapshot, elapsed=0.1).progress is Progress.WORKING
+    assert evaluate_convergence(UPDATE, snapshot, elapsed=0.1).progress is ConvergenceState.WORKING
     # THEN after a moment there was nothing to replace, and what runs counts
-    assert judge(UPDATE, snapshot, elapsed=10.0, steady=9.0).progress is Progress.CONVERGED
+    assert evaluate_convergence(UPDATE, snapshot, elapsed=10.0, steady=9.0).progress is ConvergenceState.CONVERGED
 
 
 def test_nothing_is_told_before_the_change_is_seen() -> None:
     # GIVEN a snapshot from before the change, in which all runs well
     snapshot = _world(*OLD_TASKS, version=8)
     # THEN that is not taken for the change, however long it takes
-    found = judge(UPDATE, snapshot, elapsed=60.0, steady=60.0)
-    assert (found.progress, found.running) == (Progress.WORKING, 0)
+    found = evaluate_convergence(UPDATE, snapshot, elapsed=60.0, steady=60.0)
+    assert (found.progress, found.running) == (ConvergenceState.WORKING, 0)
 
 
 def test_scaling_down_waits_until_the_others_are_gone() -> None:
@@ -152,38 +156,42 @@ def test_scaling_down_waits_until_the_others_are_gone() -> None:
     watched = Watch("s-web", replaces=False, started_before=0.0)
     # THEN it is done when that is gone
     assert (
-        judge(watched, _world(NEW_TASKS[0], leaving, replicas=1), elapsed=9.0, steady=9.0).progress is Progress.WORKING
+        evaluate_convergence(watched, _world(NEW_TASKS[0], leaving, replicas=1), elapsed=9.0, steady=9.0).progress
+        is ConvergenceState.WORKING
     )
-    assert judge(watched, _world(NEW_TASKS[0], replicas=1), elapsed=9.0, steady=9.0).progress is Progress.CONVERGED
-    assert judge(watched, _world(replicas=0), elapsed=1.0).progress is Progress.CONVERGED
+    assert (
+        evaluate_convergence(watched, _world(NEW_TASKS[0], replicas=1), elapsed=9.0, steady=9.0).progress
+        is ConvergenceState.CONVERGED
+    )
+    assert evaluate_convergence(watched, _world(replicas=0), elapsed=1.0).progress is ConvergenceState.CONVERGED
 
 
 @pytest.mark.parametrize(
     ("states", "progress"),
     [
-        (("complete", "complete"), Progress.CONVERGED),
-        (("complete", "running"), Progress.WORKING),
-        (("failed", "failed"), Progress.FAILED),
-        (("failed", "running"), Progress.WORKING),
+        (("complete", "complete"), ConvergenceState.CONVERGED),
+        (("complete", "running"), ConvergenceState.WORKING),
+        (("failed", "failed"), ConvergenceState.FAILED),
+        (("failed", "running"), ConvergenceState.WORKING),
     ],
 )
-def test_a_job_is_done_when_its_tasks_completed(states: tuple[str, ...], progress: Progress) -> None:
+def test_a_job_is_done_when_its_tasks_completed(states: tuple[str, ...], progress: ConvergenceState) -> None:
     # GIVEN a job of two
     tasks = [
         task(f"j{i}", "s-web", i, "mgr", state, error="exit (1)" if state == "failed" else "")
         for i, state in enumerate(states, 1)
     ]
     # THEN only completed tasks count
-    assert judge(CREATE, _world(*tasks, mode=Mode.REPLICATED_JOB), elapsed=9.0).progress is progress
+    assert evaluate_convergence(CREATE, _world(*tasks, mode=Mode.REPLICATED_JOB), elapsed=9.0).progress is progress
 
 
 def test_a_service_that_goes_is_an_end() -> None:
     # THEN at once where it was there
     empty = replace(world(), services=by_id())
     watcher = ChangeWatcher(CREATE, Hand(empty))
-    assert watcher.look(empty).progress is Progress.WORKING
-    assert watcher.look(_world()).progress is Progress.WORKING
-    assert watcher.look(empty).progress is Progress.GONE
+    assert watcher.evaluate(empty).progress is ConvergenceState.WORKING
+    assert watcher.evaluate(_world()).progress is ConvergenceState.WORKING
+    assert watcher.evaluate(empty).progress is ConvergenceState.GONE
 
 
 def _listed(snapshot: Snapshot, kind: Kind, at: float) -> Snapshot:
@@ -197,33 +205,33 @@ def test_an_object_that_the_snapshot_lacks_is_gone_only_by_news_from_after_the_w
     old = replace(world(), services=by_id())
     hand: Any = Hand(old)
     watcher = ChangeWatcher(goal, hand)
-    assert watcher.look(old).sentence == f"Waiting for the {key.kind} to appear."
+    assert watcher.evaluate(old).message == f"Waiting for the {key.kind} to appear."
     # THEN neither time ends the watch, nor a listing that may have been under way
     hand.pass_time(600.0)
-    assert watcher.look(old).progress is Progress.WORKING
-    assert watcher.look(_listed(old, key.kind, NOW + 1)).progress is Progress.WORKING
+    assert watcher.evaluate(old).progress is ConvergenceState.WORKING
+    assert watcher.evaluate(_listed(old, key.kind, NOW + 1)).progress is ConvergenceState.WORKING
     # but the next listing does, and so does the event of its removal
-    assert watcher.look(_listed(old, key.kind, NOW + 2)).progress is Progress.GONE
-    assert ChangeWatcher(goal, hand).look(replace(old, as_of={key: NOW + 1})).progress is Progress.GONE
+    assert watcher.evaluate(_listed(old, key.kind, NOW + 2)).progress is ConvergenceState.GONE
+    assert ChangeWatcher(goal, hand).evaluate(replace(old, as_of={key: NOW + 1})).progress is ConvergenceState.GONE
 
 
 @pytest.mark.parametrize(
     ("stale", "result"),
     [
-        (_world(task("old1", "s-web", 1, "mgr", "failed", error="exit (1)")), Progress.FAILED),
-        (_world(replicas=0), Progress.CONVERGED),
+        (_world(task("old1", "s-web", 1, "mgr", "failed", error="exit (1)")), ConvergenceState.FAILED),
+        (_world(replicas=0), ConvergenceState.CONVERGED),
     ],
 )
-def test_tasks_that_were_listed_before_the_change_decide_nothing(stale: Snapshot, result: Progress) -> None:
+def test_tasks_that_were_listed_before_the_change_decide_nothing(stale: Snapshot, result: ConvergenceState) -> None:
     # GIVEN a service that was read after its tasks
     snapshot = replace(stale, as_of={Key(Kind.SERVICE, "s-web"): NOW + 5}, tasks_of={"s-web": NOW})
     watcher = ChangeWatcher(Watch("s-web", False, OLD, 0.0, version=8), Hand(snapshot))
-    waiting = watcher.look(snapshot)
-    assert (waiting.progress, waiting.sentence) == (Progress.WORKING, "Waiting for the tasks of web.")
+    waiting = watcher.evaluate(snapshot)
+    assert (waiting.progress, waiting.message) == (ConvergenceState.WORKING, "Waiting for the tasks of web.")
     assert waiting.wait is not None
     # THEN they count once they are read again, even if the service has been read again as well
     later = replace(_listed(snapshot, Kind.SERVICE, NOW + 7), tasks_of={"s-web": NOW + 6})
-    assert watcher.look(later).progress is result
+    assert watcher.evaluate(later).progress is result
 
 
 def test_a_write_that_was_repeated_is_watched_from_the_version_that_it_replaced() -> None:
@@ -236,14 +244,14 @@ def test_a_write_that_was_repeated_is_watched_from_the_version_that_it_replaced(
     (goal,) = watches(outcome, compiled, snapshot)
     assert isinstance(goal, Watch)
     # THEN version 9 is not taken for its result
-    assert judge(goal, snapshot, elapsed=60.0, steady=60.0).sentence == "Waiting for web to change."
+    assert evaluate_convergence(goal, snapshot, elapsed=60.0, steady=60.0).message == "Waiting for web to change."
 
 
 def test_the_engines_count_stands_in_for_tasks_that_are_not_listed() -> None:
     # GIVEN a snapshot without a task list
     snapshot = replace(_world(running=2), listed={})
     # THEN the count of the service is taken
-    assert judge(CREATE, snapshot, elapsed=9.0, steady=9.0).progress is Progress.CONVERGED
+    assert evaluate_convergence(CREATE, snapshot, elapsed=9.0, steady=9.0).progress is ConvergenceState.CONVERGED
 
 
 # -- watching ----------------------------------------------------------------------------------------------------
@@ -305,7 +313,7 @@ async def test_a_watch_follows_the_cluster_and_asks_nobody() -> None:
     await asyncio.wait_for(watching, 60)
     # THEN each step is told once, and the last is the end
     assert [standing.running for standing in seen][:3] == [0, 1, 2]
-    assert seen[-1].progress is Progress.CONVERGED
+    assert seen[-1].progress is ConvergenceState.CONVERGED
     assert hand._listeners == []
 
 
@@ -327,38 +335,38 @@ async def test_a_watch_with_a_limit_ends_still_working() -> None:
     # WHEN its time is over
     hand.pass_time(31.0)
     # THEN the last word is that it is still at it
-    assert (await asyncio.wait_for(watching, 60)).progress is Progress.WORKING
+    assert (await asyncio.wait_for(watching, 60)).progress is ConvergenceState.WORKING
 
 
 async def test_a_watcher_begins_its_count_anew_when_a_task_fails() -> None:
     # GIVEN a service that ran for four seconds
     hand: Any = Hand(_world(*NEW_TASKS))
     watcher = ChangeWatcher(CREATE, hand)
-    watcher.look(hand.snapshot)
+    watcher.evaluate(hand.snapshot)
     hand.pass_time(4.0)
     # WHEN a task fails and comes back
     failed = task("new2", "s-web", 2, "w1", "failed", error="exit (1)")
-    watcher.look(_world(NEW_TASKS[0], failed))
-    watcher.look(_world(*NEW_TASKS))
+    watcher.evaluate(_world(NEW_TASKS[0], failed))
+    watcher.evaluate(_world(*NEW_TASKS))
     hand.pass_time(2.0)
     # THEN the five seconds begin again
-    assert watcher.look(_world(*NEW_TASKS)).progress is Progress.WORKING
+    assert watcher.evaluate(_world(*NEW_TASKS)).progress is ConvergenceState.WORKING
     hand.pass_time(5.0)
-    assert watcher.look(_world(*NEW_TASKS)).progress is Progress.CONVERGED
+    assert watcher.evaluate(_world(*NEW_TASKS)).progress is ConvergenceState.CONVERGED
 
 
 async def test_a_rollout_that_stopped_waits_a_moment_for_its_reason() -> None:
     # GIVEN a service that is told to have paused before its tasks are listed
     hand: Any = Hand(_world(*OLD_TASKS, update=_status("paused", "update paused due to failure")))
     watcher = ChangeWatcher(UPDATE, hand)
-    assert watcher.look(hand.snapshot).progress is Progress.WORKING
+    assert watcher.evaluate(hand.snapshot).progress is ConvergenceState.WORKING
     # WHEN the failed task comes
     failed = task("new1", "s-web", 1, "mgr", "rejected", error="No such image: x")
-    found = watcher.look(_world(*OLD_TASKS, failed, update=_status("paused")))
+    found = watcher.evaluate(_world(*OLD_TASKS, failed, update=_status("paused")))
     # THEN it ends with its error; and without one it ends after a moment
-    assert (found.progress, found.failures) == (Progress.PAUSED, ("No such image: x",))
+    assert (found.progress, found.failures) == (ConvergenceState.PAUSED, ("No such image: x",))
     hand.pass_time(4.0)
-    assert watcher.look(hand.snapshot).progress is Progress.PAUSED
+    assert watcher.evaluate(hand.snapshot).progress is ConvergenceState.PAUSED
 
 
 async def test_a_task_that_finds_no_node_for_long_is_a_failure() -> None:
@@ -366,54 +374,54 @@ async def test_a_task_that_finds_no_node_for_long_is_a_failure() -> None:
     pending = task("new2", "s-web", 2, "", "pending", error="no suitable node (insufficient memory on 3 nodes)")
     hand: Any = Hand(_world(NEW_TASKS[0], pending))
     watcher = ChangeWatcher(CREATE, hand)
-    assert watcher.look(hand.snapshot).progress is Progress.WORKING
+    assert watcher.evaluate(hand.snapshot).progress is ConvergenceState.WORKING
     # WHEN that lasts
     hand.pass_time(16.0)
-    found = watcher.look(hand.snapshot)
+    found = watcher.evaluate(hand.snapshot)
     # THEN it is said, with the reason, and stays said
-    assert found.progress is Progress.FAILED
-    assert found.sentence == "web cannot be placed: no suitable node (insufficient memory on 3 nodes)"
-    assert watcher.look(_world(*NEW_TASKS)) is found
+    assert found.progress is ConvergenceState.FAILED
+    assert found.message == "web cannot be placed: no suitable node (insufficient memory on 3 nodes)"
+    assert watcher.evaluate(_world(*NEW_TASKS)) is found
 
 
 async def test_an_engine_that_is_silent_for_long_leaves_it_unknown() -> None:
     # GIVEN a rollout under way, and a connection that is lost
     lost = Link(endpoint="unix:///x", state=LinkState.STALE, problem="The engine does not answer.")
     hand: Any = Hand(_world(*NEW_TASKS))
-    watcher, patient = ChangeWatcher(CREATE, hand), ChangeWatcher(CREATE, hand, patient=True)
+    watcher, patient = ChangeWatcher(CREATE, hand), ChangeWatcher(CREATE, hand, wait_forever=True)
     gone = replace(hand.snapshot, link=lost)
-    found = watcher.look(gone)
+    found = watcher.evaluate(gone)
     # THEN what is known of before is not taken for the end
-    assert found.progress is Progress.WORKING
-    assert "unknown: The engine does not answer." in found.sentence
-    patient.look(gone)
+    assert found.progress is ConvergenceState.WORKING
+    assert "unknown: The engine does not answer." in found.message
+    patient.evaluate(gone)
     # WHEN it lasts, THEN that is the end for who cannot wait
     hand.pass_time(61.0)
-    assert watcher.look(gone).progress is Progress.LOST
-    assert patient.look(gone).progress is Progress.WORKING
+    assert watcher.evaluate(gone).progress is ConvergenceState.LOST
+    assert patient.evaluate(gone).progress is ConvergenceState.WORKING
     # and who waits sees it go on
-    assert patient.look(hand.snapshot).progress is Progress.CONVERGED
+    assert patient.evaluate(hand.snapshot).progress is ConvergenceState.CONVERGED
 
 
 async def test_how_long_it_took_is_until_all_ran() -> None:
     # GIVEN tasks that run three seconds after it was sent
     hand: Any = Hand(_world())
     watcher = ChangeWatcher(CREATE, hand)
-    watcher.look(hand.snapshot)
+    watcher.evaluate(hand.snapshot)
     hand.pass_time(3.0)
-    watcher.look(_world(*NEW_TASKS))
+    watcher.evaluate(_world(*NEW_TASKS))
     # WHEN they were watched for five more
     hand.pass_time(5.0)
-    found = watcher.look(_world(*NEW_TASKS))
+    found = watcher.evaluate(_world(*NEW_TASKS))
     # THEN these do not count
-    assert (found.progress, found.took) == (Progress.CONVERGED, 3.0)
+    assert (found.progress, found.took) == (ConvergenceState.CONVERGED, 3.0)
 
 
 async def test_a_rollout_that_the_swarm_calls_complete_was_watched_by_it() -> None:
     # GIVEN a completed update with all new tasks running
     snapshot = _world(*NEW_TASKS, update=_status("completed"))
     # THEN it is not watched for five seconds more
-    assert judge(UPDATE, snapshot, elapsed=2.0).progress is Progress.CONVERGED
+    assert evaluate_convergence(UPDATE, snapshot, elapsed=2.0).progress is ConvergenceState.CONVERGED
 
 
 # -- nodes -------------------------------------------------------------------------------------------------------
@@ -430,28 +438,28 @@ def test_a_drained_node_is_done_when_its_tasks_are_gone() -> None:
     target = NodeWatch("w1", "w1", version=4, drained=True)
     full = _nodes(availability="drain")
     # THEN it is worked on until a listing of later than that shows no task
-    assert judge_node(target, world()).progress is Progress.WORKING
-    assert judge_node(target, full).sentence == "3 tasks left on w1."
+    assert evaluate_node(target, world()).progress is ConvergenceState.WORKING
+    assert evaluate_node(target, full).message == "3 tasks left on w1."
     empty = replace(full, tasks={id: t for id, t in full.tasks.items() if t.node_id != "w1"})
-    assert judge_node(target, empty).progress is Progress.CONVERGED
+    assert evaluate_node(target, empty).progress is ConvergenceState.CONVERGED
     watcher = ChangeWatcher(target, Hand(empty))
-    assert watcher.look(_listed(empty, Kind.NODE, NOW + 1)).sentence == "Waiting for the tasks of w1."
-    assert watcher.look(_listed(empty, Kind.TASK, NOW + 2)).progress is Progress.CONVERGED
+    assert watcher.evaluate(_listed(empty, Kind.NODE, NOW + 1)).message == "Waiting for the tasks of w1."
+    assert watcher.evaluate(_listed(empty, Kind.TASK, NOW + 2)).progress is ConvergenceState.CONVERGED
 
 
 def test_a_promoted_node_is_done_when_the_managers_reach_it() -> None:
     # GIVEN a worker that is promoted
     target = NodeWatch("w1", "w1", version=4, role="manager")
-    assert judge_node(target, _nodes(role="manager")).progress is Progress.WORKING
+    assert evaluate_node(target, _nodes(role="manager")).progress is ConvergenceState.WORKING
     reached = _nodes(role="manager", manager=ManagerStatus(reachability="reachable"))
-    assert judge_node(target, reached).progress is Progress.CONVERGED
+    assert evaluate_node(target, reached).progress is ConvergenceState.CONVERGED
     # and a demoted one when it is no manager any more
     down = replace(target, role="worker")
-    assert judge_node(down, reached).progress is Progress.WORKING
-    assert judge_node(down, _nodes()).progress is Progress.CONVERGED
+    assert evaluate_node(down, reached).progress is ConvergenceState.WORKING
+    assert evaluate_node(down, _nodes()).progress is ConvergenceState.CONVERGED
     # also where that is the one we look from: it can tell nothing more
     blind = replace(_nodes(), manager_problem="This node is no manager.")
-    assert judge_node(NodeWatch("mgr", "mgr", 4, role="worker"), blind).progress is Progress.CONVERGED
+    assert evaluate_node(NodeWatch("mgr", "mgr", 4, role="worker"), blind).progress is ConvergenceState.CONVERGED
 
 
 # -- what is watched ---------------------------------------------------------------------------------------------
@@ -504,16 +512,18 @@ def test_what_to_watch_comes_from_what_was_sent() -> None:
     created = parse_line("docker service create nginx")
     assert isinstance(created, Request)
     outcome = Outcome(
-        created, OutcomeState.DONE, "Done.", done=(ApiCall("POST", "/services/create"),), answers=({"ID": "abc"},)
+        created, OutcomeState.DONE, "Done.", done=(ApiCall("POST", "/services/create"),), responses=({"ID": "abc"},)
     )
     assert watches(outcome, Compiled(created, ()), snapshot) == (Watch("abc", replaces=False),)
     assert watches(replace(outcome, state=OutcomeState.UNKNOWN), Compiled(created, ()), snapshot) == ()
 
 
-@pytest.mark.parametrize(("second", "result"), [("new2", Progress.CONVERGED), ("new3", Progress.WORKING)])
-def test_a_task_that_is_replaced_between_two_looks_has_not_stayed_up(second: str, result: Progress) -> None:
+@pytest.mark.parametrize(
+    ("second", "result"), [("new2", ConvergenceState.CONVERGED), ("new3", ConvergenceState.WORKING)]
+)
+def test_a_task_that_is_replaced_between_two_looks_has_not_stayed_up(second: str, result: ConvergenceState) -> None:
     hand: Any = Hand(_world(*NEW_TASKS))
     watcher = ChangeWatcher(CREATE, hand)
-    assert watcher.look(_world(*NEW_TASKS)).progress is Progress.WORKING
+    assert watcher.evaluate(_world(*NEW_TASKS)).progress is ConvergenceState.WORKING
     hand.pass_time(6.0)
-    assert watcher.look(_world(NEW_TASKS[0], task(second, "s-web", 2, "w1", created=NOW))).progress is result
+    assert watcher.evaluate(_world(NEW_TASKS[0], task(second, "s-web", 2, "w1", created=NOW))).progress is result

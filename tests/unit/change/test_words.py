@@ -109,7 +109,7 @@ def test_several_commands_are_several_and_output_is_none(text: str, count: int) 
     # and where one is taken, several are refused by their number
     one = parse_line(text)
     assert isinstance(one, tuple) == (count > 1)
-    assert not isinstance(one, tuple) or one[0].sentence == f"{count} commands were given, and only one fits here."
+    assert not isinstance(one, tuple) or one[0].message == f"{count} commands were given, and only one fits here."
     assert is_change(text)
 
 
@@ -188,7 +188,7 @@ def test_a_quote_of_a_web_page_that_may_be_a_letter_is_named() -> None:
     found = line_words("docker service create -e “A=b nginx")
     # THEN the sentence says which, and what to do
     assert isinstance(found, FlagError)
-    assert (found.sentence, found.start) == ("“ is not a shell quote.", 25)
+    assert (found.message, found.start) == ("“ is not a shell quote.", 25)
 
 
 def test_a_line_that_stands_in_quotes_as_a_whole() -> None:
@@ -261,7 +261,7 @@ def test_nothing_is_executed(folder: Path, typed: str) -> None:
     for line in (f"docker run {typed}", f'docker run "{typed}"'):
         error = line_words(line)
         assert isinstance(error, FlagError)
-        assert "is not expanded here" in error.sentence
+        assert "is not expanded here" in error.message
     assert not list(folder.iterdir())
 
 
@@ -269,4 +269,4 @@ def test_a_removed_current_folder_is_an_error(folder: Path) -> None:
     folder.rmdir()
     error = line_words("docker run -v $PWD:/x busybox")
     assert isinstance(error, FlagError)
-    assert error.sentence.startswith("$PWD has no value")
+    assert error.message.startswith("$PWD has no value")

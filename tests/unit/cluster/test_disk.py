@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from backends.change.clean_up import CleanUp
-from backends.disk_usage import ask_all, disk_use
+from backends.disk_usage import disk_use, query_all
 from backends.fake import FakeServer
 from backends.model import Kind, Snapshot
 from tests.unit.cluster.test_on_fake import cluster_on
@@ -43,7 +43,7 @@ def test_a_clean_up_leaves_what_is_used_and_what_a_rollback_needs() -> None:
     assert found.freed == {"cache": (2, 20), "image": (1, 2 * GIB), "container": (1, 7), "volume": (1, GIB)}
     assert found.frees == 2 * GIB + 27
     # THEN the largest come first, with who uses them
-    told = {one.what: one.used_by or one.stays for one in found.largest}
+    told = {one.what: one.used_by or one.keep_reason for one in found.largest}
     assert next(iter(told)) == "image web:2"
     assert told["image web:1"] == "a rollback of web goes back to it"
     assert told["volume data"] == "web"
@@ -51,7 +51,7 @@ def test_a_clean_up_leaves_what_is_used_and_what_a_rollback_needs() -> None:
 
 async def test_nodes_that_cannot_be_asked_say_why() -> None:
     async with FakeServer("demo") as server, cluster_on(server, Kind.NODE) as cluster:
-        found = {one.node: one for one in await ask_all(cluster)}
+        found = {one.node: one for one in await query_all(cluster)}
         assert found["manager-1"].total > GIB
         assert found["worker-5"].problem == "it is down"
 
@@ -78,6 +78,6 @@ async def test_the_filters_of_dockers_configuration_apply(
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
     async with FakeServer("demo") as server, cluster_on(server, Kind.NODE) as cluster:
         server.api.host.build_steps = 6
-        use = next(use for use in await ask_all(cluster) if use.node == "manager-1")
+        use = next(use for use in await query_all(cluster) if use.node == "manager-1")
     assert {kind for kind, (count, _) in use.freed.items() if count} - {"volume"} == kinds
     assert bool(use.clean_up.refusal) == (not kinds)

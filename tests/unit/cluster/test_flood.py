@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from backends.engine.streams import FLOOD_REST, REST, Rest
+from backends.engine.streams import FLOOD_READ_INTERVAL, READ_INTERVAL, ReadThrottle
 from backends.model import Changes, Key, Kind
 from tests.unit.cluster.scripted import HandClock, ScriptedEngine, container, populate, running
 
@@ -64,15 +64,15 @@ async def test_a_long_listing_is_compared_in_parts() -> None:
 
 
 def test_a_stream_rests_only_while_events_never_stop_and_none_is_held_back() -> None:
-    rest, now, reads = Rest(), 100.0, []
+    rest, now, reads = ReadThrottle(), 100.0, []
     for _ in range(100):
-        rest.after(700, now)
+        rest.record_read(700, now)
         reads.append(round(max(0.0, rest.until - now), 3))
         now = max(now, rest.until)
-    assert (set(reads[:25]), set(reads[50:])) == ({0.0}, {REST})
-    rest.after(100_000, now)
-    assert rest.until - now < REST / 10
-    rest.after(700, now)
-    assert rest.until == now + FLOOD_REST
-    rest.after(700, now + 1)
+    assert (set(reads[:25]), set(reads[50:])) == ({0.0}, {READ_INTERVAL})
+    rest.record_read(100_000, now)
+    assert rest.until - now < READ_INTERVAL / 10
+    rest.record_read(700, now)
+    assert rest.until == now + FLOOD_READ_INTERVAL
+    rest.record_read(700, now + 1)
     assert rest.until < now + 1

@@ -119,9 +119,9 @@ async def test_opening_connects_nowhere_and_finds_swapped_ports(monkeypatch: pyt
         return {8080: ("0.0.0.0",)}
 
     monkeypatch.setattr(Dialer, "_open_ports", open_ports)
-    monkeypatch.setattr(Dialer, "_by", lambda *_: pytest.fail("it connected"))
+    monkeypatch.setattr(Dialer, "_connect_via", lambda *_: pytest.fail("it connected"))
     async with toolbox() as (forwards, box):
-        assert (await forwards.add(box.key, "toolbox", 8080)).way
+        assert (await forwards.add(box.key, "toolbox", 8080)).route
         with pytest.raises(PortsSwapped) as swapped:
             await forwards.add(box.key, "toolbox", 9000, 8080)
         assert swapped.value.hint.endswith("--port 8080 --local 9000")
@@ -130,7 +130,7 @@ async def test_opening_connects_nowhere_and_finds_swapped_ports(monkeypatch: pyt
 
 
 async def test_the_old_address_of_a_restarted_container_is_not_dialled(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Dialer, "_by", AsyncMock(side_effect=lambda way: way.address))
+    monkeypatch.setattr(Dialer, "_connect_via", AsyncMock(side_effect=lambda way: way.address))
     monkeypatch.setattr(Dialer, "_addresses", AsyncMock(side_effect=[["old"], ["new"]]))
     cluster = Mock(snapshot=EMPTY)
     cluster.inspect = AsyncMock(side_effect=[{"State": {"Running": True, "Pid": pid}} for pid in (5, 5, 6)])
@@ -144,7 +144,7 @@ async def test_programs_of_a_container_are_limited(monkeypatch: pytest.MonkeyPat
         await asyncio.sleep(pause)
         return bytes(1 << 20)
 
-    monkeypatch.setattr(module.Program, "read", read)
+    monkeypatch.setattr(module.RelayPipe, "read", read)
     monkeypatch.setattr(module, "_COMMAND_TIMEOUT", 0.05 if pause else 60)
     async with toolbox() as (forwards, box):
         with pytest.raises((Unreachable, TimedOut), match=error):

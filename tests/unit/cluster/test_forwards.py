@@ -13,7 +13,7 @@ from backends.fake import FakeServer
 from backends.forwards import Forwards, listeners, successor
 from backends.model import Container, Kind, Snapshot
 from tests.unit.cluster.test_on_fake import cluster_on, until
-from tui.actions.forwarding import ports
+from tui.actions.forwarding import parse_ports
 
 TABLE = """\
   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
@@ -33,13 +33,13 @@ def test_what_listens_is_read_from_the_kernels_table() -> None:
 
 @pytest.mark.parametrize(("text", "read"), [("80", (80, 0)), ("80:8080", (80, 8080))])
 def test_ports(text: str, read: tuple[int, int]) -> None:
-    assert ports(text) == read
+    assert parse_ports(text) == read
 
 
 @pytest.mark.parametrize("text", ["", "0", "65536", "80:", "80:65536", "web", "80/udp", "-1", "٨٠"])
 def test_what_is_no_port_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="is no port; give PORT or PORT:LOCAL"):
-        ports(text)
+        parse_ports(text)
 
 
 def test_the_successor_of_a_replaced_task_takes_over() -> None:
@@ -66,7 +66,7 @@ async def test_a_port_is_carried_to_its_container_and_counted() -> None:
             writer.write(b"GET / HTTP/1.1\r\n\r\n")
             assert b"simulated page" in await reader.read()
             writer.close()
-        await until(lambda: forwards.open[made.id].now == 0, "the end of both connections")
+        await until(lambda: forwards.open[made.id].active == 0, "the end of both connections")
         now = forwards.open[made.id]
         assert (now.total, now.sent, now.received > 100, now.problem) == (2, 36, True, "")
         # THEN a taken port is named

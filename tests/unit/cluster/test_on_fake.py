@@ -55,16 +55,16 @@ async def test_a_flood_of_starts_and_ends_causes_no_listing() -> None:
         world, host = server.world, server.api.host
         boxes = list(host.containers.values())
         # GIVEN a stream that is heard: an engine replays 256 events at most to one that is only being opened
-        world.tell_container(host, boxes[0], "exec_create: first")
+        world.emit_container(host, boxes[0], "exec_create: first")
         await until(lambda: any(e.action.startswith("exec_create") for e in told(cluster)), "the first event")
         server.counters.reset()
         # WHEN many containers end and start
         for i in range(250):
-            world.tell_container(host, boxes[i % len(boxes)], "die", exitCode="1")
-            world.tell_container(host, boxes[i % len(boxes)], "start")
+            world.emit_container(host, boxes[i % len(boxes)], "die", exitCode="1")
+            world.emit_container(host, boxes[i % len(boxes)], "start")
         await until(lambda: sum(1 for e in told(cluster) if e.action == "start") >= 250, "all of them")
         # AND then something happens that no event describes THEN that is the first request
-        world.tell(host, "network", "connect", "n" * 64, container=boxes[0]["Id"], name="x")
+        world.emit(host, "network", "connect", "n" * 64, container=boxes[0]["Id"], name="x")
         await until(lambda: server.counters.requests.get("/containers/json", 0) > 0, "the listing")
         assert server.counters.requests["/containers/json"] == 1
 
@@ -97,7 +97,7 @@ async def test_a_broken_connection_loses_and_doubles_nothing() -> None:
         boxes = list(host.containers.values())
 
         def tell(i: int) -> None:
-            world.tell_container(host, boxes[0], f"exec_create: step {i}")
+            world.emit_container(host, boxes[0], f"exec_create: step {i}")
 
         for i in range(20):
             tell(i)
@@ -121,11 +121,11 @@ async def test_a_broken_connection_loses_and_doubles_nothing() -> None:
 async def test_an_engine_that_forgot_its_events_leaves_a_gap() -> None:
     async with FakeServer("quiet") as server, cluster_on(server, Kind.CONTAINER) as cluster:
         host = server.api.host
-        server.world.tell_container(host, next(iter(host.containers.values())), "exec_create: before")
+        server.world.emit_container(host, next(iter(host.containers.values())), "exec_create: before")
         await until(lambda: any("before" in e.action for e in told(cluster)), "an event")
         await server.hang_up()
         await until(lambda: cluster.snapshot.link.state is LinkState.STALE, "the loss")
-        host.bus.ring.clear()
+        host.bus.buffer.clear()
         await server.listen()
         cluster.retry()
         await until(lambda: len(told(cluster, EventSource.GAP)) == 1, "the gap")

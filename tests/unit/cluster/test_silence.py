@@ -7,7 +7,7 @@ import pytest
 from backends.api import Interest
 from backends.errors import NotFound, TimedOut
 from backends.model import LinkState, Network
-from backends.state.feed.presence import SILENT, SLOW
+from backends.state.feed.watchdog import NOT_RESPONDING, SLOW
 from tests.unit.cluster.scripted import ALL, HandClock, ScriptedEngine, container, populate, running, state
 
 
@@ -53,7 +53,7 @@ async def test_a_quiet_engine_that_does_not_answer_at_once_is_not_called_live(en
         # WHEN the first ping fails and the second does not
         await engine.clock.advance(6.5)
         # THEN its silence was said, and is over
-        assert SILENT in said
+        assert NOT_RESPONDING in said
         assert state(cluster) == LinkState.LIVE
         assert cluster.snapshot.link.problem == ""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from backends.local_machine import elsewhere
+from backends.local_machine import why_not_local
 from backends.model import EngineInfo
 
 
@@ -20,8 +20,8 @@ from backends.model import EngineInfo
     ],
 )
 def test_an_engine_is_here_where_its_socket_and_its_name_are(endpoint: str, name: str, why: str) -> None:
-    assert elsewhere(endpoint, EngineInfo(id="e", name=name), "box") == why
+    assert why_not_local(endpoint, EngineInfo(id="e", name=name), "box") == why
 
 
 def test_one_that_has_not_answered_yet_is_taken_for_what_its_socket_says() -> None:
-    assert elsewhere("unix:///var/run/docker.sock", None, "box") == ""
+    assert why_not_local("unix:///var/run/docker.sock", None, "box") == ""

@@ -6,36 +6,36 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tui.details.answers import answer_rows, answers, matched, said
-from tui.headless.results import Result
-from tui.screens.pages.all import words
+from tui.details.outputs import align_lines, executed_results, output_lines, output_rows
+from tui.headless.results import ExecResult
+from tui.screens.pages.all import split_command
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 
 LINES = st.lists(st.sampled_from(["a", "b", "c", "d", ""]), max_size=12)
 
 
-def result(name: str, out: str, code: int | None = 0, **more: object) -> Result:
+def result(name: str, out: str, code: int | None = 0, **more: object) -> ExecResult:
     """The output of a replica."""
-    return Result(name, f"node-{name[-1]}", f"id-{name}", code=code, stdout=out.encode(), **more)  # type: ignore[arg-type]
+    return ExecResult(name, f"node-{name[-1]}", f"id-{name}", code=code, stdout=out.encode(), **more)  # type: ignore[arg-type]
 
 
 @given(columns=st.lists(LINES, min_size=1, max_size=4))
 def test_matching_keeps_every_line_of_every_column_in_order(columns: list[list[str]]) -> None:
-    rows = matched(columns)
+    rows = align_lines(columns)
     for number, column in enumerate(columns):
         assert [row.texts[number] for row in rows if row.texts[number] is not None] == column
 
 
 def test_one_line_more_does_not_shift_the_rest() -> None:
-    rows = matched([["a", "b", "c"], ["a", "x", "b", "c"]])
+    rows = align_lines([["a", "b", "c"], ["a", "x", "b", "c"]])
     assert [row.texts for row in rows] == [("a", "a"), (None, "x"), ("b", "b"), ("c", "c")]
     assert [row.differs for row in rows] == [False, True, False, False]
 
 
 def test_equal_answers_are_one_column_and_the_most_frequent_is_the_measure() -> None:
     results = [result("w.1", "POOL=20\nX=1\n"), result("w.2", "POOL=40\nX=1\n"), result("w.3", "POOL=40\nX=1\n")]
-    rows = answer_rows(results, 100, differing=False)
+    rows = output_rows(results, 100, differing=False)
     text = joined(rows)
     assert "A  2 answers" in text
     assert "B  1 answer" in text
@@ -48,13 +48,13 @@ def test_equal_answers_are_one_column_and_the_most_frequent_is_the_measure() -> 
 
 def test_only_what_differs() -> None:
     results = [result("w.1", "POOL=20\nX=1\n"), result("w.2", "POOL=40\nX=1\n")]
-    assert "X=1" not in joined(answer_rows(results, 100, differing=True))
+    assert "X=1" not in joined(output_rows(results, 100, differing=True))
 
 
 def test_what_could_not_be_asked_is_no_answer_but_is_told() -> None:
     results = [result("w.1", "x\n"), result("w.2", "", None, problem="worker-2 does not answer.")]
-    assert len(answers(results)) == 1
-    text = joined(answer_rows(results, 100, differing=False))
+    assert len(executed_results(results)) == 1
+    text = joined(output_rows(results, 100, differing=False))
     assert "worker-2 does not answer." in text
     assert "✗ not run" in text
 
@@ -62,12 +62,12 @@ def test_what_could_not_be_asked_is_no_answer_but_is_told() -> None:
 @pytest.mark.parametrize("cells", [40, 80, 160])
 def test_rows_fit(cells: int) -> None:
     results = [result(f"w.{number}", f"{number}" * 200 + "\nsame\n", number) for number in range(5)]
-    for row in answer_rows(results, cells, differing=False):
+    for row in output_rows(results, cells, differing=False):
         assert line_width(row) <= cells or cells == 40
 
 
 def test_escape_sequences_in_an_answer_are_cleaned() -> None:
-    assert "\x1b" not in "".join(said(result("w.1", "\x1b]52;c;AA\x07x\n")))
+    assert "\x1b" not in "".join(output_lines(result("w.1", "\x1b]52;c;AA\x07x\n")))
 
 
 @pytest.mark.parametrize(
@@ -81,4 +81,4 @@ def test_escape_sequences_in_an_answer_are_cleaned() -> None:
     ],
 )
 def test_a_shell_is_used_where_only_a_shell_understands(command: str, expected: list[str]) -> None:
-    assert words(command) == expected
+    assert split_command(command) == expected

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from backends.change.line import render
-from backends.change.network.again import network_again
+from backends.change.network.reconstruct import recreate_request
 from backends.model import (
     Event,
     EventSource,
@@ -29,13 +29,13 @@ from tui.details.info import info
 from tui.details.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
 from tui.details.network.model import model_lines
 from tui.details.network.network import network_detail
-from tui.details.sheet import shortened
+from tui.details.sheet import abbreviate_addresses
 from tui.details.storage import content_rows
-from tui.details.task import meaning
-from tui.details.warnings import unusual
+from tui.details.task import explain_error
+from tui.details.warnings import unusual_settings
 from tui.details.why import why
 from tui.frame.interest import interest_of
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES, table_of
 from tui.tables.spec import Detail
 from tui.text.fit import line_width
@@ -92,7 +92,7 @@ def test_every_description_fits(name: str, cells: int) -> None:
 def test_every_detail_of_a_list_fits(name: str, cells: int) -> None:
     state = WORLDS[name]()
     for view in (*TABLES, "overview"):
-        place = Place(view, (Key(Kind.NETWORK, "net-myoverlaynetwork"),) if view == "endpoints" else ())
+        place = Location(view, (Key(Kind.NETWORK, "net-myoverlaynetwork"),) if view == "endpoints" else ())
         spec = table_of(place, Log(*EVENTS))
         assert spec.detail is not None
         for row in spec.rows(state, place):
@@ -189,14 +189,14 @@ def test_a_stack_tells_what_else_is_of_it() -> None:
 
 
 def test_the_equal_command_of_a_network() -> None:
-    assert render(network_again(world().networks["net-vlan120"])) == (
+    assert render(recreate_request(world().networks["net-vlan120"])) == (
         "docker network create --driver macvlan --scope swarm --subnet 10.20.120.0/26 --gateway 10.20.120.1 "
         "--opt parent=eth0.120 vlan120"
     )
     assert (
         network_detail(world().networks["net-bridge"], moment(world()), 80).command == "docker network inspect bridge"
     )
-    assert "--config-only" in render(network_again(Network(id="p", name="p", config_only=True)))
+    assert "--config-only" in render(recreate_request(Network(id="p", name="p", config_only=True)))
 
 
 def test_the_container_of_a_service_is_made_by_the_swarm() -> None:
@@ -270,9 +270,9 @@ def test_an_engine_as_it_should_be_is_not_unusual() -> None:
     engine = world().engine
     assert engine is not None
     plain_engine = msgspec.structs.replace(engine, warnings=(), insecure_registries=("127.0.0.0/8",))
-    assert unusual(plain_engine) == ()
-    assert [u.what for u in unusual(msgspec.structs.replace(plain_engine, debug=True))] == ["debug is on"]
-    assert [u.what for u in unusual(msgspec.structs.replace(plain_engine, swap_limit=False))] == [
+    assert unusual_settings(plain_engine) == ()
+    assert [u.what for u in unusual_settings(msgspec.structs.replace(plain_engine, debug=True))] == ["debug is on"]
+    assert [u.what for u in unusual_settings(msgspec.structs.replace(plain_engine, swap_limit=False))] == [
         "No swap limit support"
     ]
 
@@ -281,7 +281,7 @@ def test_a_warning_that_is_said_twice_is_told_once() -> None:
     engine = world().engine
     assert engine is not None
     both = msgspec.structs.replace(engine, bridge_nf_iptables=False, swap_limit=False)
-    assert len([u for u in unusual(both) if "swap" in u.what]) == 1
+    assert len([u for u in unusual_settings(both) if "swap" in u.what]) == 1
 
 
 def test_drivers_count_the_networks_here() -> None:
@@ -321,8 +321,8 @@ def test_why_a_service_fails() -> None:
 
 
 def test_meanings_are_only_told_where_they_are_known() -> None:
-    assert meaning("some new error", None) == ""
-    assert "too little memory" in meaning("", 137)
+    assert explain_error("some new error", None) == ""
+    assert "too little memory" in explain_error("", 137)
 
 
 def test_a_strip_leaves_out_what_would_hide_all_others() -> None:
@@ -361,27 +361,27 @@ def test_a_container_that_ended_is_judged_as_its_task_is(state: str, code: int, 
 def test_tasks_are_read_once_where_addresses_are_counted() -> None:
     # GIVEN a swarm whose tasks were never read
     base = replace(world(), listed=MappingProxyType({}), tasks_of=MappingProxyType({}))
-    asked = interest_of(TABLES["networks"], Place("networks"), (), None, base)
+    asked = interest_of(TABLES["networks"], Location("networks"), (), None, base)
     # THEN they are wanted for the networks, and for nothing else
     assert asked.services == base.services.keys()
-    assert not interest_of(TABLES["nodes"], Place("nodes"), (), None, base).services
+    assert not interest_of(TABLES["nodes"], Location("nodes"), (), None, base).services
     # WHEN they have been read, THEN no more
     read = replace(base, tasks_of=MappingProxyType(dict.fromkeys(base.services, 1.0)))
-    assert not interest_of(TABLES["networks"], Place("networks"), (), None, read).services
+    assert not interest_of(TABLES["networks"], Location("networks"), (), None, read).services
 
 
 def test_what_a_list_is_of_is_kept_fresh_with_it() -> None:
     # GIVEN the networks of one container, which only the container tells
     key = Key(Kind.CONTAINER, "c")
     # THEN containers are wanted too, as they are not for all services
-    assert Kind.CONTAINER in interest_of(TABLES["networks"], Place("networks", (key,)), (), None, None).kinds
-    assert Kind.CONTAINER not in interest_of(TABLES["services"], Place("services"), (), None, None).kinds
+    assert Kind.CONTAINER in interest_of(TABLES["networks"], Location("networks", (key,)), (), None, None).kinds
+    assert Kind.CONTAINER not in interest_of(TABLES["services"], Location("services"), (), None, None).kinds
     # AND for all networks: their addresses are held by containers that nothing else tells of
-    assert Kind.CONTAINER in interest_of(TABLES["networks"], Place("networks"), (), None, None).kinds
+    assert Kind.CONTAINER in interest_of(TABLES["networks"], Location("networks"), (), None, None).kinds
 
 
 def test_addresses_side_by_side_are_told_whole_once() -> None:
-    assert shortened(["10.0.9.5/24", "10.0.9.6", "", "10.0.9.7", "10.0.8.1", "fd00::5", "fd00::6"]) == [
+    assert abbreviate_addresses(["10.0.9.5/24", "10.0.9.6", "", "10.0.9.7", "10.0.8.1", "fd00::5", "fd00::6"]) == [
         "10.0.9.5", ".6", "", ".7", "10.0.8.1", "fd00::5", ":6",
     ]  # fmt: skip
 
@@ -449,5 +449,5 @@ def test_of_many_tasks_those_on_screen_are_followed_by_their_service() -> None:
     few = world()
     task = next(one for one in few.tasks.values() if one.service_id)
     many = world(tasks={**few.tasks, **{f"t{n}": task for n in range(200)}})
-    asked = [interest_of(TABLES["tasks"], Place("tasks"), (task.key,), None, one).services for one in (few, many)]
+    asked = [interest_of(TABLES["tasks"], Location("tasks"), (task.key,), None, one).services for one in (few, many)]
     assert asked == [frozenset(), {task.service_id}]

@@ -11,12 +11,12 @@ from backends.model import EngineInfo, Snapshot, SwarmMembership
 from tests.unit.tables.tables_world import ENGINE, bare, hostile, moment, world
 from tui.details.findings import FINDINGS
 from tui.details.overview.overview import overview
-from tui.places import Place
+from tui.locations import Location
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
-from tui.widgets.rows import lines_wanted, place_columns, render, under_lines
+from tui.widgets.rows import lines_needed, place_columns, render, under_lines
 
-PLACE = Place("overview")
+PLACE = Location("overview")
 
 
 def engine(**more: object) -> EngineInfo:
@@ -75,17 +75,17 @@ def test_a_sentence_that_does_not_fit_goes_on_below(cells: int) -> None:
         shown = plain(render(FINDINGS, row, moment(), slots, cells).cells[at]).strip()
         if shown.endswith("…"):
             shown = " ".join([shown[:-1], *below])
-        assert shown.startswith(row.finding.sentence)
+        assert shown.startswith(row.finding.message)
 
 
 def test_the_room_for_findings_is_counted() -> None:
     rows = list(FINDINGS.rows(world(), PLACE))
     below = [len(under_lines(FINDINGS, row, moment(), place_columns(FINDINGS, 160, False), 160)) for row in rows]
-    assert lines_wanted(FINDINGS, rows, moment(), 160) == len(rows) + sum(below)
+    assert lines_needed(FINDINGS, rows, moment(), 160) == len(rows) + sum(below)
     # AND where only one of them is open, that one counts
     below = [len(under_lines(FINDINGS, row, moment(), place_columns(FINDINGS, 80, False), 80)) for row in rows]
-    assert lines_wanted(FINDINGS, rows, moment(), 80) == len(rows) + max(below)
-    assert lines_wanted(FINDINGS, (), moment(), 80) == 0
+    assert lines_needed(FINDINGS, rows, moment(), 80) == len(rows) + max(below)
+    assert lines_needed(FINDINGS, (), moment(), 80) == 0
 
 
 def test_all_is_well_when_nothing_is_wrong() -> None:
@@ -94,10 +94,10 @@ def test_all_is_well_when_nothing_is_wrong() -> None:
 
 
 def test_a_worker_does_not_say_that_all_is_well() -> None:
-    assert FINDINGS.empty_here is not None
-    assert FINDINGS.empty_here(moment()) is None
+    assert FINDINGS.empty_override is not None
+    assert FINDINGS.empty_override(moment()) is None
     worker = Snapshot(engine=engine(swarm=SwarmMembership(state="active", node_id="n1")))
-    found = FINDINGS.empty_here(moment(worker))
+    found = FINDINGS.empty_override(moment(worker))
     assert found is not None
     assert "this node" in found[0]
 
@@ -133,5 +133,5 @@ def test_before_the_engine_answered_there_is_nothing() -> None:
 
 def test_nothing_is_called_well_before_the_tasks_were_read() -> None:
     read = world()
-    assert FINDINGS.empty_here(moment(replace(read, tasks={}, tasks_of={}, listed={})))[0] == "Checking…"
-    assert FINDINGS.empty_here(moment(read)) is None
+    assert FINDINGS.empty_override(moment(replace(read, tasks={}, tasks_of={}, listed={})))[0] == "Checking…"
+    assert FINDINGS.empty_override(moment(read)) is None

@@ -8,14 +8,14 @@ import pytest
 
 from backends.change.plan import Plan
 from backends.change.run.changer import Prepared
-from backends.change.run.journal import begun
+from backends.change.run.journal import new_entry
 from backends.model import Key, Snapshot
 from tests.unit.change.planned import planned
 from tests.unit.change.world import managers, world
 from tui.details.plan import plan_rows, request_rows
-from tui.screens.change.plan_box import PlanContent
+from tui.screens.change.plan_dialog import PlanDialog
 from tui.screens.change.waiting import status_row
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import line_width
 from tui.text.span import plain
 
@@ -43,11 +43,11 @@ class Screen:
 
 def box(
     line: str, done: list[str], *, production: bool, snapshot: Snapshot | None = None, screen: Screen | None = None
-) -> PlanContent:
+) -> PlanDialog:
     found = planned(line, snapshot)
-    prepared = Prepared(found, snapshot or world(), begun(found.request, "c", 0.0))
+    prepared = Prepared(found, snapshot or world(), new_entry(found.request, "c", 0.0))
     shown = cast(Any, screen or Screen())
-    return PlanContent(shown, prepared, production, lambda yes: done.append("go" if yes else "no"))
+    return PlanDialog(shown, prepared, production, lambda yes: done.append("go" if yes else "no"))
 
 
 def test_cancel_comes_first_and_the_other_button_does_it() -> None:
@@ -57,7 +57,7 @@ def test_cancel_comes_first_and_the_other_button_does_it() -> None:
     assert content.fields == 0
     assert [button.act for button in content.buttons()] == ["cancel", "go"]
     # WHEN the other one is pressed THEN it is done
-    content.chosen("go")
+    content.on_button("go")
     assert done == ["go"]
 
 
@@ -65,7 +65,7 @@ def test_in_production_the_button_opens_once_the_name_is_typed() -> None:
     # WHEN the button is pressed before THEN nothing is done
     done: list[str] = []
     content = box("service rm web", done, production=True)
-    content.chosen(content.buttons()[1].act)
+    content.on_button(content.buttons()[1].act)
     assert done == []
     # WHEN the name is pasted THEN it does not count; typed, it does
     content.paste("web")
@@ -75,7 +75,7 @@ def test_in_production_the_button_opens_once_the_name_is_typed() -> None:
     content.press("enter", None)
     assert done == []
     content.press("b", "b")
-    assert "✓" in "".join(plain(row) for row in content.foot(Moment(world(), 0.0), 80))
+    assert "✓" in "".join(plain(row) for row in content.foot(RenderContext(world(), 0.0), 80))
     # and enter does it then
     content.press("enter", None)
     assert done == ["go"]
@@ -111,7 +111,7 @@ def test_the_command_is_copied_whole() -> None:
     # GIVEN a line with a secret, which is not shown
     screen = Screen()
     content = box("service update --env-add KEY=hush --image x:2 web", [], production=False, screen=screen)
-    shown = "\n".join(plain(row) for row in content.body(Moment(world(), 0.0), 98))
+    shown = "\n".join(plain(row) for row in content.body(RenderContext(world(), 0.0), 98))
     assert "hush" not in shown
     # WHEN it is copied THEN only ^y brings the secret
     content.press("c", "c")

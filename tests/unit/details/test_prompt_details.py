@@ -12,17 +12,17 @@ import pytest
 from backends.model import Image, Kind, Mode, Resources, RolloutConfig, Service, Snapshot, UpdateStatus
 from tests.unit.change.world import GIB, NOW, by_id, world
 from tests.unit.tables.test_tables import check_line
-from tui.details.prompts import effect, failing, pace, scale_rows, tags
-from tui.tables.spec import Moment
+from tui.details.prompts import effect, failure_policy_text, rollout_estimate, scale_rows, tags
+from tui.tables.spec import RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined
 
 
-def web(snapshot: Snapshot | None = None, **fields: Any) -> tuple[Service, Moment]:
+def web(snapshot: Snapshot | None = None, **fields: Any) -> tuple[Service, RenderContext]:
     base = snapshot or world()
     service: Service = msgspec.structs.replace(base.services["s-web"], **fields)
     services = MappingProxyType({**base.services, service.id: service})
-    return service, Moment(replace(base, services=services), NOW)
+    return service, RenderContext(replace(base, services=services), NOW)
 
 
 def rows(now: int, cells: int = 76, snapshot: Snapshot | None = None, **fields: Any) -> str:
@@ -84,7 +84,7 @@ def test_images_are_offered_by_tag() -> None:
     ]
     found = tags(service, "shop/web:1", images, moment)
     # THEN the one of before comes first, the rest by name, and the one it has is left out
-    assert [(one.reference, one.shown, one.what) for one in found] == [
+    assert [(one.reference, one.shown, one.description) for one in found] == [
         ("shop/web:0", "0", "before this one"),
         ("shop/web:2", "2", "made 3 h ago, on 2 nodes"),
     ]
@@ -96,16 +96,16 @@ def test_what_a_new_image_costs() -> None:
     # GIVEN a service with a policy and a last rollout
     last = UpdateStatus(state="completed", started=NOW - 100, completed=NOW - 59)
     service, _ = web(update=last, update_config=RolloutConfig(parallelism=1))
-    assert pace(service) == "2 tasks restart, 1 at a time, ~ 41 s"
-    assert pace(web(replicas=1)[0]) == "1 task restarts"
-    assert pace(web(replicas=0)[0]) == "no tasks: nothing restarts"
+    assert rollout_estimate(service) == "2 tasks restart, 1 at a time, ~ 41 s"
+    assert rollout_estimate(web(replicas=1)[0]) == "1 task restarts"
+    assert rollout_estimate(web(replicas=0)[0]) == "no tasks: nothing restarts"
     # AND what happens where it fails
-    assert failing(service, "^l") == "pauses after the first failure; ^l rolls back"
+    assert failure_policy_text(service, "^l") == "pauses after the first failure; ^l rolls back"
     rolls = RolloutConfig(failure_action="rollback", max_failure_ratio=0.25)
-    assert failing(web(update_config=rolls)[0], "^l") == "rolls back once more than 25% fail"
+    assert failure_policy_text(web(update_config=rolls)[0], "^l") == "rolls back once more than 25% fail"
     goes = RolloutConfig(failure_action="continue")
-    assert failing(web(update_config=goes)[0], "^l") == "continues when tasks fail; ^l rolls back"
-    assert failing(web(mode=Mode.REPLICATED_JOB)[0], "^l") == "a job is not rolled back"
+    assert failure_policy_text(web(update_config=goes)[0], "^l") == "continues when tasks fail; ^l rolls back"
+    assert failure_policy_text(web(mode=Mode.REPLICATED_JOB)[0], "^l") == "a job is not rolled back"
 
 
 def test_hostile_names_stay_in_their_place() -> None:

@@ -16,22 +16,22 @@ from tests.unit.change.world import by_id
 from tests.unit.state.rollout_world import NOW, REJECTED, gone, midway, new, old, rolled_back, unread, world
 from tests.unit.tables.tables_world import HOSTILE
 from tests.unit.tables.test_tables import check_line
-from tui.details.errors import LastWords
+from tui.details.errors import LastLogLines
 from tui.details.rollout.attempt import attempt_detail
 from tui.details.rollout.rollout import compact_lines, failures_line, head_lines, tag
 from tui.details.rollout.timeline import Scale, timeline
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.rollout import ROLLOUT, attempts, rollout_table
 from tui.tables.rollouts import ROLLOUTS
-from tui.tables.spec import Detail, Moment
+from tui.tables.spec import Detail, RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 
-PLACE = Place("rollout", (Key(Kind.SERVICE, "s-api"),))
+PLACE = Location("rollout", (Key(Kind.SERVICE, "s-api"),))
 
 
-def at(snapshot: Snapshot, now: float = NOW) -> Moment:
-    return Moment(snapshot, now)
+def at(snapshot: Snapshot, now: float = NOW) -> RenderContext:
+    return RenderContext(snapshot, now)
 
 
 def stand(snapshot: Snapshot, now: float = NOW) -> Rollout:
@@ -159,13 +159,13 @@ def test_errors_stand_whole_below_their_try_and_once() -> None:
 def test_a_try_is_described_with_its_last_words_and_the_policy() -> None:
     # GIVEN the try that failed, and the end of its log
     run = stand(midway())
-    lane = run.lanes[1]
+    lane = run.replicas[1]
 
-    def described(words: LastWords) -> Detail:
-        moment = replace(at(midway()), words={lane.tried[0].id: words})
-        return attempt_detail(lane, lane.tried[0], 1, run, moment, 60)
+    def described(words: LastLogLines) -> Detail:
+        moment = replace(at(midway()), last_logs={lane.failed_attempts[0].id: words})
+        return attempt_detail(lane, lane.failed_attempts[0], 1, run, moment, 60)
 
-    detail = described(LastWords(("starting", "no route to db")))
+    detail = described(LastLogLines(("starting", "no route to db")))
     text = joined(detail.lines)
     assert detail.title == "Slot 2, first attempt"
     for part in ("✗ failed, after 2 s", REJECTED, "no route to db", "1 at a time, 1 s apart", "If it rolls back"):
@@ -173,8 +173,8 @@ def test_a_try_is_described_with_its_last_words_and_the_policy() -> None:
     assert "rolls back once more than 30% fail" in text
     assert detail.command == "docker service update --image shop/api:2 api"
     # AND a log that cannot be read says why
-    assert "cannot be read" in joined(described(LastWords(problem="its log cannot be read: gone")).lines)
-    assert "loading" in joined(described(LastWords(waiting=True)).lines)
+    assert "cannot be read" in joined(described(LastLogLines(problem="its log cannot be read: gone")).lines)
+    assert "loading" in joined(described(LastLogLines(loading=True)).lines)
 
 
 def test_the_timeline_grows_in_a_fixed_frame() -> None:
@@ -208,7 +208,7 @@ def test_the_list_of_rollouts_has_what_moves_first() -> None:
     done = msgspec.structs.replace(service, id="a-done", name="done", update=None, updated=NOW - 60, replicas=0)
     still = msgspec.structs.replace(done, id="a-still", name="still", updated=NOW - 1e6)
     snapshot = replace(base, services=by_id(done, still, service))
-    rows = list(ROLLOUTS.rows(snapshot, Place("rollouts")))
+    rows = list(ROLLOUTS.rows(snapshot, Location("rollouts")))
     # THEN two are listed, and what goes on comes first
     assert sorted(row.name for row in rows) == ["api", "done"]
     sort = next(column.sort for column in ROLLOUTS.columns if column.id == "state")

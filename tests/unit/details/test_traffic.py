@@ -9,13 +9,13 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.model import Container, Key, Kind, Network, PublishedPort, Service, ServiceNetwork, Snapshot, Task
-from backends.traffic.flow import Flow, Listener, Party, Traffic, Via
+from backends.traffic.flow import Flow, ListeningPort, Party, Traffic, Via
 from backends.traffic.unused import unused
 from tests.unit.tables.tables_world import hostile
 from tui.details.network.buses import buses, path
 from tui.details.service import service_detail
 from tui.details.traffic import TrafficRow, row_detail, traffic_rows
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 
@@ -71,9 +71,13 @@ def flow(caller: str, called: str, now: int, network: str, port: int = 80, via: 
 def traffic(tasks: bool = False) -> Traffic:
     """The outside calls the web, that the API, that the database."""
     listeners = [
-        Listener(container=Key(Kind.CONTAINER, f"box-{name}-{slot}"), port=80) for name in _SERVICES for slot in (1, 2)
+        ListeningPort(container=Key(Kind.CONTAINER, f"box-{name}-{slot}"), port=80)
+        for name in _SERVICES
+        for slot in (1, 2)
     ]
-    listeners.append(Listener(container=Key(Kind.CONTAINER, "box-shop_api-1"), port=9464, addresses=("127.0.0.1",)))
+    listeners.append(
+        ListeningPort(container=Key(Kind.CONTAINER, "box-shop_api-1"), port=9464, addresses=("127.0.0.1",))
+    )
     flows = (
         flow("shop_web", "shop_api", 89, "front"),
         flow("192.0.2.9", "shop_web", 61, "ingress", via=Via.MESH),
@@ -88,8 +92,8 @@ def traffic(tasks: bool = False) -> Traffic:
     return Traffic(since=NOW - 60, flows=flows, listeners=tuple(listeners))
 
 
-def moment(snapshot: Snapshot | None = None) -> Moment:
-    return Moment(snapshot or shop(), NOW, traffic=traffic)
+def moment(snapshot: Snapshot | None = None) -> RenderContext:
+    return RenderContext(snapshot or shop(), NOW, traffic=traffic)
 
 
 def rows(kind: Kind, id: str) -> list[TrafficRow]:
@@ -124,10 +128,10 @@ def test_a_task_and_its_container_have_the_same_traffic(kind: Kind, id: str) -> 
 
 
 def test_a_node_has_the_traffic_of_all_that_runs_there() -> None:
-    calls = [row.names[:2] for row in rows(Kind.NODE, "n2") if row.talks]
+    calls = [row.names[:2] for row in rows(Kind.NODE, "n2") if row.has_traffic]
     assert calls == [("shop_web.1", "shop_api.2"), ("shop_web.2", "shop_api.1")]
     # AND each port with the container that listens there
-    assert "shop_db.2" in {row.names[1] for row in rows(Kind.NODE, "n2") if not row.talks}
+    assert "shop_db.2" in {row.names[1] for row in rows(Kind.NODE, "n2") if not row.has_traffic}
 
 
 def test_the_busiest_replica_of_a_pair_is_pointed_out() -> None:
@@ -140,7 +144,7 @@ def test_the_busiest_replica_of_a_pair_is_pointed_out() -> None:
 def test_it_finds_who_never_met_and_what_nobody_calls() -> None:
     found = unused(traffic(), shop())
     # THEN the web names the cache, and has no way to it; a password beside a host is no name
-    assert [(one.caller.name, one.called.name, one.variable, one.apart) for one in found.unmet] == [
+    assert [(one.caller.name, one.called.name, one.variable, one.no_shared_network) for one in found.dependencies] == [
         ("shop_web", "shop_cache", "CACHE", True)
     ]
     # AND first what nobody can call; the database is published, but called from inside only
@@ -153,7 +157,7 @@ def test_it_finds_who_never_met_and_what_nobody_calls() -> None:
     assert [one.name for one in found.networks] == ["unused"]
     # AND nobody is called silent whose nodes are not read
     blind = unused(changed(traffic(), missing=(("n1", "no answer"), ("n2", "no answer"))), shop())
-    assert (blind.unmet, [one.name for one in blind.networks]) == ((), ["unused"])
+    assert (blind.dependencies, [one.name for one in blind.networks]) == ((), ["unused"])
     # AND nothing is said as long as no node was read
     assert not unused(Traffic(), shop()).networks
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from backends.doctor.examine import Report
-from backends.doctor.kept import earlier, first_seen, keep
-from backends.faults.fault import Cause, Fault
+from backends.doctor.examine import DoctorReport
+from backends.doctor.history import first_seen, load_runs, save_run
+from backends.faults.fault import FaultCause, NetworkFault
 from backends.model import EngineInfo, Snapshot
 from tui import cli
 
@@ -35,18 +35,18 @@ def test_a_healthy_swarm_is_0_and_no_answer_3(capfd: pytest.CaptureFixture[str],
 def test_earlier_examinations_tell_since_when_something_is_wrong(tmp_path: Path) -> None:
     # GIVEN a finding that came, went and came again
     path, snapshot = tmp_path / "doctor.json", Snapshot(engine=EngineInfo(id="e"))
-    wrong = (Fault(Cause.MTU, "Full packets are lost."),)
+    wrong = (NetworkFault(FaultCause.MTU, "Full packets are lost."),)
     for at, faults in ((1.0, wrong), (2.0, ()), (3.0, wrong), (4.0, wrong)):
-        keep(path, snapshot, Report(faults, at=at))
+        save_run(path, snapshot, DoctorReport(faults, at=at))
 
     # THEN it counts from the last time it came; another swarm has nothing to do with it
-    runs = earlier(path, snapshot)
+    runs = load_runs(path, snapshot)
     assert first_seen("Full packets are lost.", runs) == 3.0
     assert first_seen("Something new.", runs) is None
-    assert earlier(path, Snapshot(engine=EngineInfo(id="other"))) == ()
+    assert load_runs(path, Snapshot(engine=EngineInfo(id="other"))) == ()
 
 
 def test_a_damaged_file_is_no_history(tmp_path: Path) -> None:
     path = tmp_path / "doctor.json"
     path.write_text("{")
-    assert earlier(path, Snapshot()) == ()
+    assert load_runs(path, Snapshot()) == ()

@@ -15,7 +15,7 @@ from backends.engine.paths import family, inspection
 from backends.errors import (
     ApiError,
     BackendError,
-    BadAnswer,
+    BadResponse,
     Conflict,
     Disconnected,
     NotFound,
@@ -45,10 +45,10 @@ async def test_connect_negotiates_the_highest_version() -> None:
     ("body", "kind"),
     [
         ({"ApiVersion": "1.12"}, Unsupported),
-        ({"ApiVersion": "1.45/../x"}, BadAnswer),
-        ({"Version": "1"}, BadAnswer),
-        ([], BadAnswer),
-        (b"<html>", BadAnswer),
+        ({"ApiVersion": "1.45/../x"}, BadResponse),
+        ({"Version": "1"}, BadResponse),
+        ([], BadResponse),
+        (b"<html>", BadResponse),
     ],
 )
 async def test_what_is_no_engine_of_ours_is_refused(body: object, kind: type[BackendError]) -> None:
@@ -230,9 +230,9 @@ async def test_an_answer_that_is_not_json(body: bytes) -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("GET /nodes/n1", body)
         double.replies("GET /nodes", body)
-        with pytest.raises(BadAnswer):
+        with pytest.raises(BadResponse):
             await engine.inspect(Key(Kind.NODE, "n1"))
-        with pytest.raises(BadAnswer):
+        with pytest.raises(BadResponse):
             await engine.list(Kind.NODE)
 
 

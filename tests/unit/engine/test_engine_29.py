@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from backends.change.run.engine_words import explained
-from backends.engine.front import HIGHEST_API
+from backends.change.run.engine_errors import explain_error
 from backends.engine.prefetch import prefetch
+from backends.engine.request_defaults import HIGHEST_API
 from backends.errors import ApiError, Unsupported
 from backends.model import Kind
 from backends.wire import decode
 from tests.unit.engine.engine_double import Exchange, engine_double
-from tui.details.task import meaning
-from tui.details.warnings import unusual
+from tui.details.task import explain_error as meaning
+from tui.details.warnings import unusual_settings
 
 
 def recorded(name: str) -> bytes:
@@ -63,7 +63,7 @@ async def test_the_first_paint_uses_no_response_of_an_unknown_version() -> None:
         double.replies("GET /version", {"ApiVersion": "1.70", "MinAPIVersion": "1.44"})
         double.on("GET /services", services)
         responses = prefetch(double.socket_path, ["/version", "/services"])
-        assert await asyncio.to_thread(responses.arrived, 30)
+        assert await asyncio.to_thread(responses.wait_all, 30)
         assert json.loads(responses.peek("/services")) == ["known"]
 
 
@@ -91,7 +91,7 @@ async def test_recorded_listings_are_read_whole(kind: Kind, path: str, name: str
 @pytest.mark.parametrize(("api", "warned"), [("1.47", True), ("1.48", False), ("1.49", False)])
 def test_bridge_netfilter_is_only_believed_before_api_1_48(api: str, warned: bool) -> None:
     engine = decode.engine_info(recorded("info-api-1.49"), json.dumps({"ApiVersion": api}).encode())
-    assert any("bridge-nf" in warning.what for warning in unusual(engine)) is warned
+    assert any("bridge-nf" in warning.what for warning in unusual_settings(engine)) is warned
 
 
 _UNRESOLVED = 'failed to resolve reference "registry.example/app:9": '
@@ -112,7 +112,7 @@ _UNRESOLVED = 'failed to resolve reference "registry.example/app:9": '
     ],
 )
 def test_errors_get_a_hint(text: str, flag: str, hint: str) -> None:
-    finding = explained(ApiError(text, status=500))
+    finding = explain_error(ApiError(text, status=500))
     assert finding.flag == flag
     assert hint in finding.instead
 

@@ -336,7 +336,7 @@ async def test_wait_asks_until_the_command_has_ended() -> None:
 
 async def test_output_that_ends_while_the_command_runs_is_a_lost_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a connection that merely ends, and an engine that is back at once and says that the command runs
-    monkeypatch.setattr(execs, "_LATE", 0.1)
+    monkeypatch.setattr(execs, "_EXIT_TIMEOUT", 0.1)
     async with container(top=prompt) as (made, engine):
         session = await start(engine, "top")
         made.double.replies("GET /exec/e0/json", {"Running": True, "ExitCode": None})

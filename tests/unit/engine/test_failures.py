@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from backends.engine.answers import message_of, refusal
+from backends.engine.responses import error_message, status_error
 from backends.errors import ApiError, BackendError, Conflict, NoQuorum, NotFound, NotManager, Unsupported
 
 RPC = "rpc error: code = Unknown desc = "
@@ -27,29 +27,29 @@ RPC = "rpc error: code = Unknown desc = "
     ],
 )
 def test_the_kind_of_a_refusal(status: int, message: str, kind: type[BackendError]) -> None:
-    error = refusal(status, message)
+    error = status_error(status, message)
     assert type(error) is kind
     assert error.original == message
 
 
 def test_the_engines_words_lose_their_wrapping() -> None:
-    error = refusal(400, "rpc error: code = InvalidArgument desc = secret not found: x\nsecond line")
+    error = status_error(400, "rpc error: code = InvalidArgument desc = secret not found: x\nsecond line")
     assert str(error) == "Secret not found: x second line."
 
 
 def test_names_keep_their_case() -> None:
-    assert str(refusal(404, "nginx:nope not found")) == "nginx:nope not found."
+    assert str(status_error(404, "nginx:nope not found")) == "nginx:nope not found."
 
 
 def test_a_worker_and_an_engine_without_a_swarm_are_told_apart() -> None:
-    worker = refusal(503, "This node is not a swarm manager. Worker nodes can't be used to view")
-    alone = refusal(503, 'This node is not a swarm manager. Use "docker swarm init"')
+    worker = status_error(503, "This node is not a swarm manager. Worker nodes can't be used to view")
+    alone = status_error(503, 'This node is not a swarm manager. Use "docker swarm init"')
     assert "worker" in str(worker)
     assert "not part of a swarm" in str(alone)
 
 
 def test_a_refusal_without_words_names_the_status() -> None:
-    assert str(refusal(502, "")) == "The engine answered with HTTP status 502."
+    assert str(status_error(502, "")) == "The engine answered with HTTP status 502."
 
 
 @pytest.mark.parametrize(
@@ -64,4 +64,4 @@ def test_a_refusal_without_words_names_the_status() -> None:
     ],
 )
 def test_the_message_of_any_body(body: bytes, message: str) -> None:
-    assert message_of(body) == message
+    assert error_message(body) == message

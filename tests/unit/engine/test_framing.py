@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from backends.api import LogLine
 from backends.engine.chunks import FRAME_LIMIT, Chunked, Frames, LineSplitter
 from backends.engine.loglines import CUT, LINE_LIMIT, LogParser
-from backends.errors import BadAnswer
+from backends.errors import BadResponse
 
 STAMP = b"2026-11-24T10:00:00.500000000Z "
 TIME = 1795514400.5
@@ -46,7 +46,7 @@ def test_chunks_that_break_off_have_not_ended() -> None:
 
 @pytest.mark.parametrize("data", [b"zz\r\n", b"-5\r\n", b"ffffffffff\r\n", b"1" * 5000])
 def test_garbled_chunks_are_a_bad_answer(data: bytes) -> None:
-    with pytest.raises(BadAnswer):
+    with pytest.raises(BadResponse):
         Chunked().feed(data)
 
 
@@ -68,7 +68,7 @@ def test_frames_are_whole_in_whatever_pieces(sent: list[tuple[int, bytes]], size
 
 
 def test_a_garbled_frame_is_a_bad_answer() -> None:
-    with pytest.raises(BadAnswer):
+    with pytest.raises(BadResponse):
         Frames().feed(b"HTTP/1.1 500")
 
 
@@ -199,7 +199,7 @@ def test_output_of_a_command_in_a_large_frame_is_passed_on_whole() -> None:
 def test_an_endless_line_of_json_is_a_bad_answer() -> None:
     lines = LineSplitter()
     lines.feed(bytes(16 * 1024 * 1024))
-    with pytest.raises(BadAnswer, match="over 16 MiB"):
+    with pytest.raises(BadResponse, match="over 16 MiB"):
         lines.feed(b"x")
 
 

@@ -14,7 +14,7 @@ from backends.api import ExecRequest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.engine.prefetch import prefetch
-from backends.errors import BadAnswer
+from backends.errors import BadResponse
 from backends.transport.base import transport_for
 from tests.unit.engine.engine_double import INFO, VERSION, EngineDouble, Exchange, engine_double
 
@@ -98,7 +98,7 @@ async def test_nobody_is_asked_to_compress_and_who_does_is_understood(double: En
     double.on("GET /events", packed)
     async with double.engine() as engine:
         assert (await engine.info()).name == "node-1"
-        with pytest.raises(BadAnswer, match="compresses"):
+        with pytest.raises(BadResponse, match="compresses"):
             async with engine.events():
                 pass
     assert {headers.get("accept-encoding") for headers in double.headers} == {"identity"}

@@ -14,14 +14,14 @@ import pytest
 from backends.engine import pool as pools
 from backends.engine.counter import Counter
 from backends.engine.pool import CallPool
-from backends.engine.sdk import PatientSocket
-from backends.engine.threads import Crew
+from backends.engine.sdk import TransferAwareSocket
+from backends.engine.threads import ThreadPool
 from backends.errors import Disconnected, TimedOut
 
 
 @pytest.fixture
 def pool() -> Iterator[CallPool]:
-    made = CallPool(2, Crew("test", idle=0.05))
+    made = CallPool(2, ThreadPool("test", idle=0.05))
     yield made
     made.close()
 
@@ -91,7 +91,7 @@ async def test_few_calls_run_at_once_and_on_daemons(pool: CallPool) -> None:
 
 async def test_an_engine_that_hangs_keeps_no_other_waiting(gate: threading.Event) -> None:
     # GIVEN two engines on one crew, one of which answers nothing
-    crew = Crew("shared", idle=0.05)
+    crew = ThreadPool("shared", idle=0.05)
     dead, alive = CallPool(2, crew), CallPool(2, crew)
     hanging = [asyncio.create_task(dead.run(lambda left: gate.wait(), 30, "x")) for _ in range(8)]
     await asyncio.sleep(0)
@@ -103,7 +103,7 @@ async def test_an_engine_that_hangs_keeps_no_other_waiting(gate: threading.Event
 
 
 async def test_threads_end_when_there_is_nothing_to_do() -> None:
-    crew = Crew("passing", idle=0.05)
+    crew = ThreadPool("passing", idle=0.05)
     made = CallPool(4, crew)
     await asyncio.gather(*(made.run(lambda left: None, 5, "x") for _ in range(8)))
     async with asyncio.timeout(60):
@@ -120,7 +120,7 @@ async def test_a_closed_pool_refuses(pool: CallPool) -> None:
 
 async def test_time_in_which_answers_arrive_counts_towards_no_limit() -> None:
     # GIVEN an engine whose answers arrive all the time
-    made = CallPool(1, Crew("slow", idle=0.05), spared=time.monotonic)
+    made = CallPool(1, ThreadPool("slow", idle=0.05), excluded_time=time.monotonic)
     # WHEN one takes longer than its limit THEN it is waited for
     assert await made.run(lambda left: threading.Event().wait(0.2), 0.01, "x") is False
     made.close()
@@ -129,7 +129,7 @@ async def test_time_in_which_answers_arrive_counts_towards_no_limit() -> None:
 def test_a_socket_waits_on_while_answers_arrive(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     counter = Counter()
     monkeypatch.setattr(Counter, "arriving", property(lambda _: time.monotonic()))
-    with socket.socket(socket.AF_UNIX) as server, PatientSocket(counter) as client:
+    with socket.socket(socket.AF_UNIX) as server, TransferAwareSocket(counter) as client:
         server.bind(str(tmp_path / "s"))
         server.listen()
         client.connect(str(tmp_path / "s"))

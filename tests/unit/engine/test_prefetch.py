@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from backends.engine import prefetch as prefetches
-from backends.engine.prefetch import PartialAnswer, prefetch
+from backends.engine.prefetch import ResponseParser, prefetch
 from backends.model import Kind
 from tests.unit.engine.engine_double import Exchange, engine_double
 
@@ -15,8 +15,8 @@ LISTING = "/containers/json?all=true"
 
 
 def parse(data: bytes, size: int = 7) -> bytes:
-    answer = PartialAnswer()
-    while data and not answer.whole:
+    answer = ResponseParser()
+    while data and not answer.complete:
         answer.feed(data[:size])
         data = data[size:]
     return answer.finish()
@@ -69,7 +69,7 @@ async def test_an_answer_that_lay_too_long_is_asked_for_again(monkeypatch: pytes
     async with engine_double() as double:
         found = prefetch(double.socket_path, ["/version"])
         assert await asyncio.to_thread(found.wait, "/version", 10)
-        monkeypatch.setattr(prefetches, "FRESH", -1.0)
+        monkeypatch.setattr(prefetches, "MAX_AGE", -1.0)
         assert await asyncio.to_thread(found.take, "/version", 10) is None
 
 
@@ -121,7 +121,7 @@ async def test_a_small_answer_that_is_there_needs_no_thread(monkeypatch: pytest.
         double.replies("GET /containers/json", [])
         found = prefetch(double.socket_path, ["/version", LISTING])
         await asyncio.to_thread(lambda: [found.wait(path, 10) for path in ("/version", LISTING)])
-        monkeypatch.setattr(prefetches, "SMALL", 10)
+        monkeypatch.setattr(prefetches, "MAX_INLINE_BYTES", 10)
         # THEN the small one is given at once, the large one stays for a thread
         assert found.take_small(LISTING) == b"[]"
         assert found.take_small("/version") is None

@@ -13,8 +13,8 @@ from backends.api import LogOptions
 from backends.engine import streams
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
-from backends.engine.streams import LARGEST, Channel, Overflow
-from backends.errors import BadAnswer, Disconnected, NotFound, TimedOut
+from backends.engine.streams import MAX_BATCH_SIZE, Channel, Overflow
+from backends.errors import BadResponse, Disconnected, NotFound, TimedOut
 from backends.model import Event, EventSource, Key, Kind
 from tests.unit.engine.engine_double import EngineDouble, Exchange, engine_double
 
@@ -199,7 +199,7 @@ async def test_a_log_without_chunks_ends_with_its_length() -> None:
 async def test_a_garbled_log_is_a_bad_answer() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /containers/c1/logs", chunks(frame("a") + b"\x01garbled frame", then=hang))
-        with pytest.raises(BadAnswer):
+        with pytest.raises(BadResponse):
             await texts(double, engine)
 
 
@@ -265,10 +265,10 @@ async def test_a_channel_that_may_not_drop_overflows() -> None:
 
 
 async def test_a_channel_hands_out_no_more_at_once_than_one_turn_of_the_loop_may_cost() -> None:
-    channel: Channel[int] = Channel(2 * LARGEST, dropping=True)
-    channel.put(range(2 * LARGEST + 10))
+    channel: Channel[int] = Channel(2 * MAX_BATCH_SIZE, dropping=True)
+    channel.put(range(2 * MAX_BATCH_SIZE + 10))
     first, second = await channel.get(), await channel.get()
     assert first is not None
     assert second is not None
-    assert (len(first[0]), first[1]) == (LARGEST, 10)
-    assert (second[0][-1], second[1]) == (2 * LARGEST + 9, 0)
+    assert (len(first[0]), first[1]) == (MAX_BATCH_SIZE, 10)
+    assert (second[0][-1], second[1]) == (2 * MAX_BATCH_SIZE + 9, 0)

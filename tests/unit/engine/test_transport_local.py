@@ -55,7 +55,7 @@ async def test_a_socket_that_nobody_listens_at(tmp_path: Path) -> None:
 
 
 async def test_a_listener_that_takes_no_connections(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(local, "_CONNECT_LIMIT", 0.2)
+    monkeypatch.setattr(local, "_CONNECT_TIMEOUT", 0.2)
     path = str(tmp_path / "full")
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(path)

@@ -183,7 +183,7 @@ async def test_a_refused_port(servers: list[TcpDouble]) -> None:
 
 
 async def test_a_silent_port(servers: list[TcpDouble], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tls, "_CONNECT_LIMIT", 0.2)
+    monkeypatch.setattr(tls, "_CONNECT_TIMEOUT", 0.2)
 
     def silent(connection: socket.socket) -> None:
         while connection.recv(1024):

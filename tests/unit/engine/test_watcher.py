@@ -22,7 +22,7 @@ class Stream:
     def fileno(self) -> int:
         return self.here.fileno()
 
-    def readable(self) -> bool:
+    def on_readable(self) -> bool:
         self.threads.add(threading.current_thread().name)
         try:
             data = self.here.recv(1000)
@@ -31,7 +31,7 @@ class Stream:
         self.data += data
         return bool(data)
 
-    def unwatched(self) -> None:
+    def on_unregistered(self) -> None:
         self.here.close()
         self.over = True
 
@@ -54,7 +54,7 @@ async def test_all_are_read_by_one_thread_which_ends_with_the_last() -> None:
     await until(lambda: streams[0].data.endswith(b"still"))
     # WHEN the last one ends, THEN the thread does; a new one begins anew
     streams[0].there.close()
-    await until(lambda: streams[0].over and watcher._bell is None)
+    await until(lambda: streams[0].over and watcher._wake_writer is None)
     again = Stream()
     watcher.add(again)
     again.there.send(b"new")
@@ -68,4 +68,4 @@ async def test_a_stream_that_is_over_at_once() -> None:
     stream = Stream()
     stream.there.close()
     watcher.add(stream)
-    await until(lambda: stream.over and watcher._bell is None)
+    await until(lambda: stream.over and watcher._wake_writer is None)

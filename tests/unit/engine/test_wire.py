@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from backends.errors import BadAnswer
+from backends.errors import BadResponse
 from backends.model import Attachment, Mode, PublishedPort, Resources, ServiceNetwork, UpdateStatus, VirtualIP
 from backends.wire import decode, rfc3339
 from backends.wire.container import parse
@@ -88,7 +88,7 @@ def test_one_odd_object_costs_only_itself_and_one_odd_value_only_itself() -> Non
 
 @pytest.mark.parametrize("data", [b"", b"[", b'{"message":"x"}', b"[1,", b"\xff\xfe", b"[" * 100_000])
 def test_what_is_no_listing_is_a_bad_answer(data: bytes) -> None:
-    with pytest.raises(BadAnswer):
+    with pytest.raises(BadResponse):
         decode.containers(data, "", NOW)
 
 
@@ -420,7 +420,7 @@ def test_events() -> None:
 def test_a_malformed_event_line_is_a_bad_answer_but_an_odd_attribute_is_not() -> None:
     [event] = decode.events(b'{"Type":"x","Actor":{"ID":1,"Attributes":{"a":2}}}\n', "")
     assert (event.id, event.attributes) == ("1", {"a": "2"})
-    with pytest.raises(BadAnswer):
+    with pytest.raises(BadResponse):
         decode.events(b'{"Type":"x"}\n{"Type":\n', "")
 
 
@@ -453,7 +453,7 @@ def test_container_detail() -> None:
     )
     assert (d.name, d.pid, d.running, d.sandbox_id, d.exit_code) == ("web", 42, True, "sb", None)
     assert (d.health, d.health_log[0].output, d.finished) == ("unhealthy", "no", None)
-    with pytest.raises(BadAnswer):
+    with pytest.raises(BadResponse):
         decode.container_detail([])
 
 

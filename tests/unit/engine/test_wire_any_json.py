@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from backends.errors import BadAnswer
+from backends.errors import BadResponse
 from backends.wire import container, decode, detail, engine, event, network, node, service_json, storage, swarm, task
 from backends.wire.lenient import Wire
 
@@ -52,7 +52,7 @@ def test_any_json(name: str, value: Any) -> None:
     for shape in (value, [value], [{"Id": "x", "ID": "x", "Type": "x", "Name": "x", **_object(value)}]):
         try:
             result = LISTINGS[name](json.dumps(shape).encode())
-        except BadAnswer:
+        except BadResponse:
             continue
         assert isinstance(result, list)
 
@@ -67,5 +67,5 @@ def _object(value: Any) -> dict[str, Any]:
 def test_any_bytes(name: str, data: bytes) -> None:
     try:
         assert isinstance(LISTINGS[name](data), list)
-    except BadAnswer:
+    except BadResponse:
         pass

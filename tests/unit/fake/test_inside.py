@@ -9,16 +9,16 @@ import pytest
 
 from backends.api import Interest
 from backends.engine.client import SdkEngine
-from backends.fake.ends import ends, is_up
+from backends.fake.endpoints import endpoint_index, is_up
 from backends.fake.engine_json import Obj, mac
-from backends.fake.inside import answer
+from backends.fake.inside import handle_request
 from backends.fake.network_faults import lost
 from backends.fake.rows import network_inspect
 from backends.fake.scenario import Scene, open_scene
-from backends.fake.world import Host, World
-from backends.faults.fault import Cause
+from backends.fake.world import FakeHost, World
+from backends.faults.fault import FaultCause
 from backends.model import Key, Kind
-from backends.trace.report import Report
+from backends.trace.report import TraceReport
 from backends.trace.run import trace
 from tui.demo import DemoCluster, DemoTransport
 
@@ -26,11 +26,11 @@ from tui.demo import DemoCluster, DemoTransport
 def healthy() -> Scene:
     """The demo's swarm without its faults."""
     scene = open_scene("quiet")
-    scene.world.wrong.clear()
+    scene.world.network_faults.clear()
     return scene
 
 
-def tasks(world: World, network: str) -> Iterator[tuple[Host, str, Obj]]:
+def tasks(world: World, network: str) -> Iterator[tuple[FakeHost, str, Obj]]:
     """Node, address and task of each running task on a network."""
     for task in world.tasks.values():
         host = world.host_of(task.get("NodeID", ""))
@@ -46,7 +46,7 @@ def test_each_node_knows_the_way_to_every_task_on_its_overlays() -> None:
         for host in world.hosts.values():
             if (key, host.name) not in world.balancers or not is_up(world, host):
                 continue
-            found = answer(world, host.node_id, {"do": "overlay", "at": key[:10]})
+            found = handle_request(world, host.node_id, {"do": "overlay", "at": key[:10]})
             peers = {one["IP"] for one in network_inspect(world, host, network, verbose=False)["Peers"]}
             assert host.address in peers
             for other, address, _ in tasks(world, key):
@@ -63,7 +63,7 @@ def test_a_load_balancer_sends_to_the_running_tasks_alone() -> None:
     network = next(key for key, one in world.networks.items() if one["Name"] == "shop_frontend")
     api = next(one for one in world.services.values() if one["Spec"]["Name"] == "shop_api")
     virtual = next(one["Addr"][:-3] for one in api["Endpoint"]["VirtualIPs"] if one["NetworkID"] == network)
-    found = answer(world, world.hosts["worker-3"].node_id, {"do": "balancer", "at": f"lb_{network[:9]}"})
+    found = handle_request(world, world.hosts["worker-3"].node_id, {"do": "balancer", "at": f"lb_{network[:9]}"})
     assert set(found["targets"][virtual]) == {
         a for _, a, task in tasks(world, network) if task["ServiceID"] == api["ID"]
     }
@@ -73,17 +73,19 @@ def test_everybody_is_reached_at_what_is_listened_on() -> None:
     """From each container to each other one on its networks: name, ping, and each port that a program listens on."""
     world, seen = healthy().world, 0
     for network in world.networks:
-        boxes = [one for one in ends(world).on[network].values() if one.box is not None]
+        boxes = [one for one in endpoint_index(world).by_network[network].values() if one.container is not None]
         for one in boxes[:4]:
-            assert one.box is not None
-            at, to = one.box["Id"], [other.address for other in boxes]
-            pinged = answer(world, one.host.node_id, {"do": "ping", "at": at, "to": to, "sizes": [84], "limit": 1})
+            assert one.container is not None
+            at, to = one.container["Id"], [other.address for other in boxes]
+            pinged = handle_request(
+                world, one.host.node_id, {"do": "ping", "at": at, "to": to, "sizes": [84], "limit": 1}
+            )
             assert {ping["result"] for ping in pinged["pinged"]} == {"ok"}
             for other in boxes:
-                assert other.box is not None
-                told = answer(world, other.host.node_id, {"do": "container", "at": other.box["Id"]})
+                assert other.container is not None
+                told = handle_request(world, other.host.node_id, {"do": "container", "at": other.container["Id"]})
                 calls = [[other.address, s["port"]] for s in told["sockets"] if s["local"] == "0.0.0.0"]
-                found = answer(world, one.host.node_id, {"do": "connect", "at": at, "to": calls, "limit": 1})
+                found = handle_request(world, one.host.node_id, {"do": "connect", "at": at, "to": calls, "limit": 1})
                 assert {call["result"] for call in found["connected"]} <= {"open"}
                 seen += len(calls)
     assert seen > 100
@@ -91,20 +93,24 @@ def test_everybody_is_reached_at_what_is_listened_on() -> None:
 
 def test_the_mesh_loses_what_the_node_that_was_called_cannot_hand_on() -> None:
     scene = healthy()
-    scene.world.wrong.append(lost("manager-1", "worker-1", "4789 udp"))
+    scene.world.network_faults.append(lost("manager-1", "worker-1", "4789 udp"))
     nodes = scene.world.hosts
     to = [[nodes[name].address, 3306] for name in ("manager-1", "manager-2")] + [["203.0.113.77", 443]]
-    found = answer(scene.world, nodes["worker-2"].node_id, {"do": "connect", "to": to, "limit": 1})
+    found = handle_request(scene.world, nodes["worker-2"].node_id, {"do": "connect", "to": to, "limit": 1})
     assert [one["result"] for one in found["connected"]] == ["silent", "open", "open"]
 
 
 def test_a_container_that_has_gone_is_refused_in_the_words_of_the_program() -> None:
     world = healthy().world
-    assert answer(world, "", {"do": "container", "at": "a" * 64}) == {"problem": "the container does not run here"}
-    assert answer(world, "", {"do": "overlay", "at": "b" * 10}) == {"problem": "this node is not on that network"}
+    assert handle_request(world, "", {"do": "container", "at": "a" * 64}) == {
+        "problem": "the container does not run here"
+    }
+    assert handle_request(world, "", {"do": "overlay", "at": "b" * 10}) == {
+        "problem": "this node is not on that network"
+    }
 
 
-async def traced(scene: Scene, source: str, target: str) -> Report:
+async def traced(scene: Scene, source: str, target: str) -> TraceReport:
     """Traces one service to another, as the page does."""
     every = Interest(kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE, Kind.NETWORK, Kind.CONTAINER}))
     cluster = DemoCluster(DemoTransport(scene), SdkEngine, interest=every)
@@ -123,13 +129,13 @@ async def traced(scene: Scene, source: str, target: str) -> Report:
     ("fault", "cause"),
     [
         (None, None),
-        (lost("manager-1", "worker-1", "4789 udp"), Cause.VXLAN_BLOCKED),
-        (lost("manager-1", "worker-1", above=1400), Cause.MTU),
+        (lost("manager-1", "worker-1", "4789 udp"), FaultCause.VXLAN_BLOCKED),
+        (lost("manager-1", "worker-1", above=1400), FaultCause.MTU),
     ],
 )
-async def test_a_fault_between_nodes_is_found(fault: object, cause: Cause | None) -> None:
+async def test_a_fault_between_nodes_is_found(fault: object, cause: FaultCause | None) -> None:
     scene = healthy()
-    scene.world.wrong.extend([fault] if fault else [])  # type: ignore[list-item]
+    scene.world.network_faults.extend([fault] if fault else [])  # type: ignore[list-item]
     found = (await traced(scene, "webapp1", "mysql")).fault
     assert (found.cause if found is not None else None) is cause
 
@@ -137,4 +143,4 @@ async def test_a_fault_between_nodes_is_found(fault: object, cause: Cause | None
 async def test_a_client_that_calls_replaced_tasks_is_found() -> None:
     found = (await traced(healthy(), "shop_web", "shop_api")).fault
     assert found is not None
-    assert found.cause is Cause.CACHED_ADDRESS
+    assert found.cause is FaultCause.CACHED_ADDRESS

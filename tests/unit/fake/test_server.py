@@ -15,7 +15,7 @@ from urllib.parse import quote
 import pytest
 
 from backends.fake import FakeServer, ThreadedFakeServer
-from backends.fake.clock import DESIGN_MOMENT
+from backends.fake.clock import FIXED_TIME
 from backends.fake.scenario import SCENARIOS
 from backends.wire import decode
 
@@ -134,7 +134,7 @@ async def test_every_scenario_is_understood_by_the_wire(name: str) -> None:
 
 async def test_the_demo_is_the_swarm_of_the_design(demo: FakeServer, client: Client) -> None:
     # GIVEN the demo at 14:32:07
-    assert int(demo.world.now()) == int(DESIGN_MOMENT)
+    assert int(demo.world.now()) == int(FIXED_TIME)
     # WHEN its services and nodes are listed
     _, _, body = await client.raw("GET", "/services?status=true")
     services = {s.name: s for s in decode.services(body)}
@@ -247,9 +247,9 @@ async def test_a_network_tells_endpoints_peers_and_services(demo: FakeServer, cl
 async def test_events_come_as_they_happen_and_are_replayed_since(demo: FakeServer, client: Client) -> None:
     box = next(iter(demo.api.host.containers.values()))
     async with client.events("?filters=" + quote('{"type":["container"]}')) as take:
-        demo.world.tell_container(demo.api.host, box, "start")
+        demo.world.emit_container(demo.api.host, box, "start")
         first = await take()
-        demo.world.tell_container(demo.api.host, box, "die", exitCode="1")
+        demo.world.emit_container(demo.api.host, box, "die", exitCode="1")
         second = await take()
     assert [first["Action"], second["Action"]] == ["start", "die"]
     assert second["timeNano"] > first["timeNano"]
@@ -267,7 +267,7 @@ async def test_a_restart_drops_streams_and_keeps_events_for_replay(demo: FakeSer
         assert await asyncio.wait_for(reader.read(), LIMIT) == b""
     writer.close()
     before = demo.world.now() - 1
-    demo.world.tell_container(demo.api.host, box, "start")
+    demo.world.emit_container(demo.api.host, box, "start")
     async with client.events(f"?since={before}") as take:
         events = [await take()]
         while events[-1]["Action"] != "start":
@@ -292,8 +292,8 @@ async def test_events_end_at_until(demo: FakeServer, client: Client) -> None:
 async def test_the_replay_ring_holds_256(demo: FakeServer) -> None:
     box = next(iter(demo.api.host.containers.values()))
     for _ in range(300):
-        demo.world.tell_container(demo.api.host, box, "start")
-    assert len(demo.api.host.bus.ring) == 256
+        demo.world.emit_container(demo.api.host, box, "start")
+    assert len(demo.api.host.bus.buffer) == 256
 
 
 # -- logs and stats ----------------------------------------------------------------------------------------

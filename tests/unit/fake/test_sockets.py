@@ -15,7 +15,7 @@ NOW = 1_700_000_000.0
 def demo(now: float = NOW) -> tuple[World, dict[str, SocketChanges]]:
     """The demo, and the sockets of all its nodes by container."""
     world = World(lambda: now)
-    scene(world, living=False)
+    scene(world, live=False)
     return world, {key: one for host in world.hosts.values() for key, one in sockets(world, host.node_id, now).items()}
 
 

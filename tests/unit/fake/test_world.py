@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from backends.fake import boxes
+from backends.fake import container_ops
 from backends.fake.clock import FixedClock
-from backends.fake.engine_json import same
+from backends.fake.engine_json import equivalent
 from backends.fake.http import HttpError
 from backends.fake.make.service import rollout, spec
 from backends.fake.rows import human, service_row
@@ -85,8 +85,8 @@ def test_a_task_that_dies_is_replaced_after_the_delay(fresh: Stage) -> None:
     fresh.walk(4)
     host = fresh.world.hosts["mgr"]
     box = next(iter(host.containers.values()))
-    boxes.kill(fresh.world, host, box)
-    fresh.scene.orchestrator.box_died(box)
+    container_ops.kill(fresh.world, host, box)
+    fresh.scene.orchestrator.on_container_exit(box)
     fresh.walk(1)
     assert fresh.counts("web") == (0, 1)
     fresh.walk(7)
@@ -162,8 +162,8 @@ def test_a_change_of_labels_restarts_nothing(fresh: Stage) -> None:
 
 
 def test_what_is_left_out_and_what_is_empty_mean_the_same() -> None:
-    assert same({"A": {"B": []}, "C": 0}, {"A": None})
-    assert not same({"A": {"B": [1]}}, {"A": None})
+    assert equivalent({"A": {"B": []}, "C": 0}, {"A": None})
+    assert not equivalent({"A": {"B": [1]}}, {"A": None})
 
 
 def test_draining_a_node_moves_its_tasks_and_leaves_it_without(demo: Stage) -> None:

@@ -15,7 +15,7 @@ from backends.engine.client import SdkEngine
 from backends.files.access import ContainerFiles
 from backends.files.copying import copy_in
 from backends.files.editing import read_content
-from backends.files.tree import PART, Progress
+from backends.files.tree import PART, CopyProgress
 from backends.files.writing import _Upload
 from tests.unit.files.test_tree import unpack
 from tests.unit.headless.test_cp import connected
@@ -56,7 +56,7 @@ async def test_a_write_in_place_does_not_destroy_its_source(
         cluster = connection.cluster
         box = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
         # WHEN the folder is copied THEN the targets have what the sources had, and no temporary file is left
-        await copy_in(cluster, box, f"{folder}/.", "/etc", Progress(), AsyncMock())
+        await copy_in(cluster, box, f"{folder}/.", "/etc", CopyProgress(), AsyncMock())
         for name in names:
             assert (await read_content(cluster, box, f"/etc/{name}")).data.decode() == f"precious {name}"
     assert list(tmp_path.iterdir()) == [folder]
@@ -76,5 +76,5 @@ def test_a_folder_copied_out_into_itself_lacks_the_staging_folder(tmp_path: Path
                 self.seek(0)
             return super().read(size)
 
-    unpack(LateArchive(), tmp_path / "copy", Progress())
+    unpack(LateArchive(), tmp_path / "copy", CopyProgress())
     assert sorted(str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*")) == ["copy", "copy/file", "file"]

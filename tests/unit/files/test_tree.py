@@ -13,7 +13,7 @@ import pytest
 
 from backends.errors import BackendError, Conflict
 from backends.files.folder import read_headers, read_rows
-from backends.files.tree import Progress, StagedCopy, pack, place_for, scan
+from backends.files.tree import CopyProgress, StagedCopy, destination_for, pack, scan
 
 
 def unpack(stream, target, progress, *, merge=False):
@@ -54,7 +54,7 @@ def test_a_folder_goes_there_and_back(tmp_path: Path) -> None:
     (source / "run").chmod(0o6750)
     (source / "sub").chmod(0o1777)
     # WHEN it is packed and unpacked
-    body, packed, unpacked = io.BytesIO(), Progress(), Progress()
+    body, packed, unpacked = io.BytesIO(), CopyProgress(), CopyProgress()
     items = scan(str(source), packed)
     for item in items:
         item.header.name = f"other/{item.name}"
@@ -99,7 +99,7 @@ def test_nothing_is_written_or_read_outside(tmp_path: Path, members: list[tuple[
         (name.format(out=tmp_path / "out"), kind, text.format(out=tmp_path / "out")) for name, kind, text in members
     ]
     # WHEN it is copied out
-    progress = Progress()
+    progress = CopyProgress()
     unpack(archive(("d", FOLDER, ""), *told), tmp_path / "in" / "d", progress)
     # THEN nothing is beside the copy, nor in it from elsewhere
     assert sorted(path.name for path in tmp_path.iterdir()) == ["in", "out", "secret"]
@@ -139,7 +139,7 @@ def test_no_random_archive_changes_anything_outside(tmp_path: Path, merge: bool)
             for kind in chance.choices([FILE, FOLDER, LINK, LINK, HARD], k=chance.randrange(1, 6))
         ]
         try:
-            unpack(archive(*members), target, Progress(), merge=merge)
+            unpack(archive(*members), target, CopyProgress(), merge=merge)
             accepted += 1
         except (BackendError, OSError):
             pass
@@ -155,21 +155,21 @@ def test_a_merge_replaces_files_only_and_else_changes_nothing(tmp_path: Path, ob
     before = state(tmp_path)
     members = [("d", FOLDER, ""), ("d/a", FILE, "new"), ("d/z", FILE, "new")]
     with pytest.raises(Conflict, match="z is there already"):
-        unpack(archive(*members), tmp_path, Progress(), merge=True)
+        unpack(archive(*members), tmp_path, CopyProgress(), merge=True)
     assert state(tmp_path) == before
-    unpack(archive(*members[:2]), tmp_path, Progress(), merge=True)
+    unpack(archive(*members[:2]), tmp_path, CopyProgress(), merge=True)
     assert (tmp_path / "a").read_text() == "new"
     assert state(tmp_path).keys() == before.keys()
 
 
 def test_a_target_that_is_a_link_is_followed_but_not_to_a_device_or_stream(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to("real")
-    assert place_for("x", str(tmp_path / "link"), is_folder=False) == tmp_path / "real"
+    assert destination_for("x", str(tmp_path / "link"), is_folder=False) == tmp_path / "real"
     os.mkfifo(tmp_path / "real")
     with pytest.raises(Conflict, match="a device, pipe or socket, which is not replaced"):
-        place_for("x", str(tmp_path / "link"), is_folder=False)
+        destination_for("x", str(tmp_path / "link"), is_folder=False)
     with (tmp_path / "log").open("w") as log, pytest.raises(Conflict, match="is a stream"):
-        place_for("x", f"/dev/fd/{log.fileno()}", is_folder=False)
+        destination_for("x", f"/dev/fd/{log.fileno()}", is_folder=False)
 
 
 def test_the_old_file_survives_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -180,7 +180,7 @@ def test_the_old_file_survives_a_full_disk(tmp_path: Path, monkeypatch: pytest.M
     before = state(tmp_path)
     monkeypatch.setattr(os, "fsync", full)
     with pytest.raises(OSError, match="No space"):
-        unpack(archive(("f", FILE, "new")), tmp_path / "f", Progress())
+        unpack(archive(("f", FILE, "new")), tmp_path / "f", CopyProgress())
     assert state(tmp_path) == before
 
 
@@ -188,24 +188,24 @@ def test_the_old_file_survives_a_full_disk(tmp_path: Path, monkeypatch: pytest.M
 def test_an_archive_that_ends_between_two_files_is_no_copy(tmp_path: Path, tail: bytes) -> None:
     body = archive(("d", FOLDER, ""), ("d/a", FILE, "x"), ("d/b", FILE, "x")).getvalue()
     with pytest.raises(tarfile.ReadError):
-        unpack(io.BytesIO(body[: 3 * 512] + tail), tmp_path / "d", Progress())
+        unpack(io.BytesIO(body[: 3 * 512] + tail), tmp_path / "d", CopyProgress())
     assert not list(tmp_path.iterdir())
 
 
 def test_no_half_copy_stays(tmp_path: Path) -> None:
     body = archive(("big", FILE, "x" * 100_000)).getvalue()
     with pytest.raises((tarfile.ReadError, OSError)):
-        unpack(io.BytesIO(body[:50_000]), tmp_path / "big", Progress())
+        unpack(io.BytesIO(body[:50_000]), tmp_path / "big", CopyProgress())
     assert not list(tmp_path.iterdir())
 
 
 def test_folders_are_not_merged(tmp_path: Path) -> None:
     (tmp_path / "etc").mkdir()
     with pytest.raises(Conflict, match="is there already"):
-        place_for("etc", str(tmp_path), is_folder=True)
-    assert place_for("etc", str(tmp_path / "other"), is_folder=True) == tmp_path / "other"
+        destination_for("etc", str(tmp_path), is_folder=True)
+    assert destination_for("etc", str(tmp_path / "other"), is_folder=True) == tmp_path / "other"
     with pytest.raises(BackendError, match="There is no folder"):
-        place_for("etc", str(tmp_path / "no" / "other"), is_folder=False)
+        destination_for("etc", str(tmp_path / "no" / "other"), is_folder=False)
 
 
 def test_a_folder_is_read_from_what_stat_prints() -> None:

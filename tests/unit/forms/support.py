@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 from backends.change.candidates import CompletionContext
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.model import Snapshot
 from tests.unit.change.world import NOW, world
 from tui.forms.keys import press
 from tui.forms.model import Form
 from tui.forms.registry import form
 from tui.forms.spec import FormSpec
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 
 def no_file(path: str) -> bytes:
@@ -24,8 +24,8 @@ def make(form_id: str | FormSpec, snapshot: Snapshot | None = None, api_version:
     """A new form; ``known`` are further parts of ``Known``."""
     spec = form(form_id) if isinstance(form_id, str) else form_id
     found = world() if snapshot is None else snapshot
-    around = Surroundings(environ={}, read_file=no_file, folder="/", api_version=api_version)
-    return Form(spec, Moment(found, NOW), CompletionContext(found, {}, api_version=api_version, **known), around)
+    around = CommandEnvironment(environ={}, read_file=no_file, folder="/", api_version=api_version)
+    return Form(spec, RenderContext(found, NOW), CompletionContext(found, {}, api_version=api_version, **known), around)
 
 
 def type_in(form: Form, text: str) -> None:
@@ -42,7 +42,7 @@ def keys(form: Form, *names: str) -> None:
 
 def sentences(form: Form, name: str) -> list[str]:
     """The findings at a field."""
-    return [finding.sentence for finding in form.findings if finding.flag == name]
+    return [finding.message for finding in form.findings if finding.flag == name]
 
 
 def suggested(form: Form) -> list[str]:

@@ -17,7 +17,7 @@ HELD = {"File": {"Name": "/etc/app", "UID": "0", "GID": "0", "Mode": 292}, "Conf
 
 
 def content(form: Form) -> str:
-    request = form.judged.request
+    request = form.validation.request
     assert isinstance(request, DataCreate)
     return request.content.decode()
 
@@ -36,7 +36,7 @@ def test_a_text_is_typed_line_by_line() -> None:
     # THEN only that line is another one
     assert content(form) == "hello\nworld\n"
     # AND the command is that of the docker CLI
-    assert form.judged.line == "docker config create motd -"
+    assert form.validation.line == "docker config create motd -"
 
 
 def test_a_pasted_text_stays_as_it_is() -> None:
@@ -73,22 +73,22 @@ def test_the_next_version_shows_and_moves_what_it_changes() -> None:
     # GIVEN the edit of a config that one service uses
     form = make("config-next")
     values = {"CONFIG": ("app_v2",), "text": ("a\nb\nc\nd\n",), "service": ("web",)}
-    form.begin(Gathered(original=Original("app", values, Stored("app", "", {"web": [HELD]}))))
+    form.load(Gathered(original=Original("app", values, Stored("app", "", {"web": [HELD]}))))
     assert not form.touched
     # WHEN its third line is another one
     form.set("text", ("a\nb\nX\nd\n",))
     # THEN that line is shown, and the service moves over
     rows = [plain(row).strip() for row in form.spec.side(form.view, 46)]
     assert rows[rows.index("3 − c") + 1] == "3 + X"
-    assert form.judged.request is not None
-    assert render(form.judged.request) == (
+    assert form.validation.request is not None
+    assert render(form.validation.request) == (
         "docker config create app_v2 - && "
         "docker service update --config-rm app --config-add source=app_v2,target=/etc/app web"
     )
     # WHEN the service is left out THEN it stays, and so does the old version
     form.set("service", ())
-    assert render(form.judged.request) == "docker config create app_v2 -"
-    assert form.spec.ended(form.view) is None
+    assert render(form.validation.request) == "docker config create app_v2 -"
+    assert form.spec.follow_up(form.view) is None
     # AND a service that does not use it cannot move
     form.set("service", ("db",))
     assert sentences(form, "service") == ["db does not use app."]

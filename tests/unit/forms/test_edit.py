@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from backends.change.line import parse_line
+from backends.change.plan_summary import Effect
 from backends.change.service.requests import ServiceUpdate
-from backends.change.story import Effect
 from tests.unit.forms.support import keys, make, sentences, type_in
 from tui.forms.draw import field_rows
 from tui.forms.merging import MergeRow, Side, merge_rows, merged
@@ -46,7 +46,7 @@ def opened(spec: dict[str, Any] | None = None) -> Form:
     """The form of a service as it was read."""
     form = make(SPEC)
     found = StoredService("s-web", "web", 31, copy.deepcopy(spec or STORED), {"n-app": "app"})
-    form.begin(Gathered(original=original_of(found)))
+    form.load(Gathered(original=original_of(found)))
     return form
 
 
@@ -59,7 +59,7 @@ def test_a_form_that_was_only_looked_at_changes_nothing() -> None:
         keys(form, "f4")
     # THEN nothing differs
     assert not form.touched
-    assert form.judged.line == "docker service update web"
+    assert form.validation.line == "docker service update web"
     assert changed(form.view) == ()
 
 
@@ -74,7 +74,7 @@ def test_only_what_differs_is_sent() -> None:
     type_in(form, "384m")
     form.set("env", ("B=2", "A=9", "PASSWORD=geheim"))
     # THEN the line says these alone
-    assert form.judged.request == parse_line(
+    assert form.validation.request == parse_line(
         "docker service update --publish-add 8002:8080 --env-add A=9 --limit-memory 384m web"
     )
     # AND a field says what it was
@@ -106,7 +106,7 @@ def test_what_restarts_is_said_for_each_value() -> None:
     form.set("label", ("team=other",))
     form.set("env", ("B=3", "A=1", "PASSWORD=geheim"))
     # WHEN the changes are asked for
-    effects = {change.what(): change.effect for change in changed(form.view)}
+    effects = {change.label(): change.effect for change in changed(form.view)}
     # THEN each says what it does to tasks
     assert effects == {"label team": Effect.NONE, "env B": Effect.RESTARTS}
 
@@ -142,7 +142,7 @@ def test_a_pasted_update_is_taken_in() -> None:
     form = opened()
     request = parse_line("docker service update --env-rm A --replicas 5 --network-rm app --image shop/web:2 web")
     assert isinstance(request, ServiceUpdate)
-    assert key_of(request, form.moment.snapshot) is not None
+    assert key_of(request, form.ctx.snapshot) is not None
     # WHEN a line of an update is pasted
     found = values_after(form.view, request)
     assert not isinstance(found, str)
@@ -151,7 +151,7 @@ def test_a_pasted_update_is_taken_in() -> None:
     assert form.values["IMAGE"] == ("shop/web:2",)
     assert form.values["env"] == ("B=2", "PASSWORD=geheim")
     assert "network" not in form.values
-    assert form.judged.request == request
+    assert form.validation.request == request
 
 
 def test_a_wrong_value_leaves_the_rest_judged() -> None:
@@ -161,8 +161,8 @@ def test_a_wrong_value_leaves_the_rest_judged() -> None:
     form.set("replicas", ("4",))
     # THEN it is said at its field, nothing is sent, and what else changes is still told
     assert sentences(form, "mount")
-    assert form.judged.request is None
-    assert [change.what() for change in changed(form.view)] == ["replicas"]
+    assert form.validation.request is None
+    assert [change.label() for change in changed(form.view)] == ["replicas"]
 
 
 LISTS = ("env", "publish", "label", "mount")
@@ -199,7 +199,7 @@ def test_two_things_on_one_port_can_both_stay() -> None:
     theirs = {"publish": ("8001:80", "8002:443")}
     found = merge(read, theirs, {"publish": ("8001:80", "8002:8080")})
     assert found[0].conflict
-    assert found[0].beside == "8003:8080"
+    assert found[0].renamed == "8003:8080"
     # WHEN both are taken THEN yours is on the next free port
     assert merged(theirs, found, {0: Side.BOTH})["publish"] == ("8001:80", "8002:443", "8003:8080")
 

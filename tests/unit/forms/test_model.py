@@ -67,16 +67,16 @@ def test_a_service_takes_two_fields() -> None:
     keys(form, "tab")
     type_in(form, "web2")
     # THEN it can be sent, and is the line that one would type
-    assert form.judged.line == "docker service create --name web2 nginx:1.27"
-    assert form.judged.request == parse_line("docker service create --name web2 nginx:1.27")
+    assert form.validation.line == "docker service create --name web2 nginx:1.27"
+    assert form.validation.request == parse_line("docker service create --name web2 nginx:1.27")
 
 
 def test_what_is_needed_is_said_before_it_is_sent() -> None:
     # GIVEN a form without an image WHEN it is judged
     form = make("service-create")
     # THEN there is nothing to send, and the image is what is missing
-    assert form.judged.request is None
-    assert form.judged.missing == ("IMAGE",)
+    assert form.validation.request is None
+    assert form.validation.missing == ("IMAGE",)
 
 
 def test_a_port_that_is_taken_is_said_while_typed_and_the_next_free_one_is_offered() -> None:
@@ -88,12 +88,12 @@ def test_a_port_that_is_taken_is_said_while_typed_and_the_next_free_one_is_offer
     # THEN it is said at the field
     assert any("8080" in text and "web" in text for text in sentences(form, "publish"))
     # WHEN the offer is taken
-    assert form.take_offer()
+    assert form.accept_offer()
     # THEN the next free port stands there, with nothing wrong
     assert form.values["publish"] == ("8081:80",)
     assert not form.view.errors("publish")
     # WHEN the field is put back, THEN what was typed is there again
-    form.as_it_was()
+    form.reset_field()
     assert form.values.get("publish") in ((), None, ("8080:80",))
 
 
@@ -102,16 +102,16 @@ def test_one_key_takes_from_the_list_that_is_open_and_opens_it_where_none_is() -
     form = make("service-create")
     form.go("network")
     # WHEN the offer is asked for THEN what there is stands to be chosen, and nothing of it is
-    assert form.take_offer()
+    assert form.accept_offer()
     assert form.suggestions is not None
     assert form.suggestions.chosen is None
     first = form.suggestions.items[0].text
     # WHEN it is asked for again THEN it is the first of the list
-    assert form.take_offer()
+    assert form.accept_offer()
     assert form.values["network"] == (first,)
     # AND it is refused where there is nothing
     form.go("name")
-    assert not form.take_offer()
+    assert not form.accept_offer()
 
 
 def test_two_variables_in_one_value_are_told_how_they_are_parted() -> None:
@@ -173,19 +173,19 @@ def test_a_network_that_is_not_there_can_be_made_below_those_that_are() -> None:
     # WHEN a part of a name is typed THEN what is there comes first and is chosen, and the last one makes what is typed
     type_in(form, "ap")
     assert form.suggestions is not None
-    assert [one.makes for one in form.suggestions.items] == ["", "ap"]
+    assert [one.creates for one in form.suggestions.items] == ["", "ap"]
     assert form.suggestions.at == 0
     # WHEN nothing of that name is there THEN the tab goes on: a form is never opened by itself
     type_in(form, "p2")
     assert form.suggestions is not None
-    assert [one.makes for one in form.suggestions.items] == ["app2"]
+    assert [one.creates for one in form.suggestions.items] == ["app2"]
     assert form.suggestions.chosen is None
     # WHEN it is chosen THEN it waits to be made, and what was typed stays
     keys(form, "down", "tab")
     assert form.to_create is not None
     assert form.values["network"] == ("app2",)
     # WHEN it was made, under another name THEN that is taken, and one goes on
-    form.take_created(form.to_create, "app3")
+    form.accept_created(form.to_create, "app3")
     assert form.values["network"] == ("app3",)
     assert form.suggestions is None
 
@@ -199,7 +199,7 @@ def test_what_is_there_or_no_name_is_not_made(typed: str) -> None:
     form.list_all()
     # THEN nothing is offered to be made
     found = form.suggestions.items if form.suggestions is not None else ()
-    assert not any(one.makes for one in found)
+    assert not any(one.creates for one in found)
 
 
 def test_a_network_in_the_long_form_is_made_and_keeps_what_stands_before_it() -> None:
@@ -210,7 +210,7 @@ def test_a_network_in_the_long_form_is_made_and_keeps_what_stands_before_it() ->
     keys(form, "down", "tab")
     # WHEN it was made THEN it stands behind name=
     assert form.to_create is not None
-    form.take_created(form.to_create, "cache")
+    form.accept_created(form.to_create, "cache")
     assert form.values["network"] == ("name=cache",)
 
 
@@ -267,13 +267,13 @@ def test_what_is_known_only_after_the_last_key_is_offered_then() -> None:
     type_in(form, "hs")
     assert suggested(form) == []
     # WHEN they are
-    form.moment = replace(form.moment, snapshot=replace(before, images={tags[1]: told[tags[1]]}))
+    form.ctx = replace(form.ctx, snapshot=replace(before, images={tags[1]: told[tags[1]]}))
     form.relist()
     # THEN they can be chosen, with no further key
     assert suggested(form) == [tags[1]]
     # WHEN one is chosen and others come THEN it is still the chosen one
     keys(form, "down")
-    form.moment = replace(form.moment, snapshot=replace(before, images=told))
+    form.ctx = replace(form.ctx, snapshot=replace(before, images=told))
     form.relist()
     assert suggested(form) == list(tags)
     assert form.suggestions is not None
@@ -335,7 +335,7 @@ def test_a_field_reads_the_same_on_its_section_as_on_the_first_page(
         rows = form.rows_of(field)
         assert [one for row in rows for one in field.syntax.split(row)] == list(values)
         # AND a change of one leaves the others
-        form.to(form.at)
+        form.focus(form.at)
         keys(form, "home")
         type_in(form, "x")
         assert form.values[name] == (f"x{values[0]}", *values[1:])
@@ -365,9 +365,9 @@ def test_a_pasted_docker_line_fills_the_form_and_can_be_taken_back() -> None:
     assert form.values["IMAGE"] == ("hshar/webapp",)
     assert form.values["COMMAND"] == ("sh -c 'echo hi'",)
     assert form.values["detach"] == ("true",)
-    assert form.judged.request == pasted.request
+    assert form.validation.request == pasted.request
     # WHEN it is taken back THEN what was typed is there
-    form.as_it_was()
+    form.reset_field()
     assert form.values == {"name": ("before",)}
 
 
@@ -493,7 +493,7 @@ def test_any_value_in_any_field_is_judged_and_drawn(number: int) -> None:
         filled.fill({"IMAGE": ("nginx",), name: (value,)})
         # WHEN it stands in a field
         filled.go(name)
-        judged = filled.judged
+        judged = filled.validation
         # THEN it is judged, the line means the same again, and no row is wider than its place
         if judged.request is not None and field.shape is not Shape.SWITCH:
             back = parse_line(judged.line)
@@ -534,7 +534,7 @@ def test_values_of_a_request_make_the_same_request_again() -> None:
     for _ in form.groups:
         keys(form, "f4")
     # THEN the form comes to the same request
-    assert parse_line(form.judged.line) == request
+    assert parse_line(form.validation.line) == request
 
 
 @pytest.mark.parametrize(
@@ -543,4 +543,4 @@ def test_values_of_a_request_make_the_same_request_again() -> None:
 )
 def test_what_is_not_typed_yet_stands_in_the_line_as_the_cli_names_it(form_id: str, line: str) -> None:
     # GIVEN an empty form THEN its line has the argument's name, in capitals
-    assert make(form_id).judged.line == line
+    assert make(form_id).validation.line == line

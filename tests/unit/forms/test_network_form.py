@@ -9,15 +9,15 @@ import msgspec
 import pytest
 
 from backends.change.candidates import CompletionContext
-from backends.change.cli.surroundings import Surroundings
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.diagnostic import Severity
 from backends.change.line import parse_line
 from backends.change.network import plan
 from backends.change.network.requests import NetworkCreate
-from backends.change.network.subnets import Route
+from backends.change.network.subnets import SubnetRoute
 from backends.model import Link, LinkState, Plugin, Snapshot
 from backends.routes import KnownRoutes, NodeRoutes
-from backends.routes_text import Interface
+from backends.routes_text import HostInterface
 from backends.state.drivers import DRIVERS as PURPOSES
 from backends.state.drivers import purpose
 from tests.unit.change.world import NOW, by_id, network, node, world
@@ -25,15 +25,19 @@ from tui.details.network.driver_facts import DRIVERS, driver_fact
 from tui.forms.model import Form
 from tui.forms.network.create import SPEC, from_flags, to_flags
 from tui.forms.spec import Gathered
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
-ROUTES = tuple(Route("10.20.0.0/16", n, "eth0", n) for n in ("mgr", "w1", "w2"))
+ROUTES = tuple(SubnetRoute("10.20.0.0/16", n, "eth0", n) for n in ("mgr", "w1", "w2"))
 MACHINES = (
     NodeRoutes(
-        "mgr", "mgr", ROUTES[:1], (Interface("eth0", ("10.20.0.1/16",), 1500), Interface("eth1", (), 1500)), "eth0"
+        "mgr",
+        "mgr",
+        ROUTES[:1],
+        (HostInterface("eth0", ("10.20.0.1/16",), 1500), HostInterface("eth1", (), 1500)),
+        "eth0",
     ),
-    NodeRoutes("w1", "w1", ROUTES[1:2], (Interface("eth0", ("10.20.0.2/16",), 1400),), "eth0"),
+    NodeRoutes("w1", "w1", ROUTES[1:2], (HostInterface("eth0", ("10.20.0.2/16",), 1400),), "eth0"),
 )
 SEEN = KnownRoutes(MACHINES, (("w2", "down, not asked"),), NOW)
 
@@ -51,8 +55,10 @@ def _snapshot(**more: Any) -> Snapshot:
 def _form(snapshot: Snapshot | None = None, here: str = "NETWORK", **values: str) -> Form:
     """A form with values, routes read, the cursor at a field."""
     known = snapshot or _snapshot()
-    form = Form(SPEC, Moment(known, NOW), CompletionContext(known, api_version="1.51"), Surroundings(environ={}))
-    form.begin(Gathered(routes=ROUTES, extra=SEEN))
+    form = Form(
+        SPEC, RenderContext(known, NOW), CompletionContext(known, api_version="1.51"), CommandEnvironment(environ={})
+    )
+    form.load(Gathered(routes=ROUTES, extra=SEEN))
     form.fill({name.replace("_", "-"): tuple(text.split(", ")) for name, text in values.items()})
     form.go(here)
     return form
@@ -80,9 +86,9 @@ def test_fields_of_their_own_become_options_and_come_back() -> None:
         "docker network create --driver overlay --opt encrypted= --opt com.docker.network.driver.mtu=1350 "
         "--opt com.docker.network.driver.x=1 n"
     )
-    assert form.judged.line.replace("--opt encrypted ", "--opt encrypted= ") == line
+    assert form.validation.line.replace("--opt encrypted ", "--opt encrypted= ") == line
     # WHEN the line fills a form THEN the fields have them again
-    request = parse_line(form.judged.line)
+    request = parse_line(form.validation.line)
     assert isinstance(request, NetworkCreate)
     other = _form()
     other.fill_request(request)
@@ -100,8 +106,8 @@ def test_a_subnet_is_held_against_networks_and_routes_and_free_ones_are_offered(
     # THEN the error stands at the field, alone, with free ones
     found = [f for f in form.findings if f.flag == "subnet" and f.severity > Severity.NOTE]
     assert [f.severity for f in found] == [Severity.ERROR]
-    assert found[0].sentence.endswith("the route of eth0 on 3 nodes: nodes would lose contact with each other.")
-    assert form.judged.errors
+    assert found[0].message.endswith("the route of eth0 on 3 nodes: nodes would lose contact with each other.")
+    assert form.validation.errors
     # THEN beside it stands each subnet, and who was not asked
     side = _side(form)
     assert "10.20.0.0/16 against those in use" in side
@@ -110,16 +116,16 @@ def test_a_subnet_is_held_against_networks_and_routes_and_free_ones_are_offered(
     assert "? w2                down, not asked" in side
     assert "next free: 10.0.3.0/24" in side
     # WHEN the offer is taken THEN it is one of the pool, and the form is right
-    assert form.take_offer()
+    assert form.accept_offer()
     assert form.values["subnet"] == ("10.0.3.0/24",)
-    assert not form.judged.errors
+    assert not form.validation.errors
     assert _text(SPEC.fields["subnet"].verdict(form.view)) == "✓ 253 addresses"
 
 
 def test_host_bits_are_mended_by_the_offer() -> None:
     form = _form(NETWORK="n", subnet="10.42.7.1/24", here="subnet")
-    assert any("it should be 10.42.7.0/24" in f.sentence for f in form.findings)
-    assert form.take_offer()
+    assert any("it should be 10.42.7.0/24" in f.message for f in form.findings)
+    assert form.accept_offer()
     assert form.values["subnet"] == ("10.42.7.0/24",)
 
 
@@ -137,13 +143,13 @@ def test_several_subnets_each_with_gateway_range_and_reserved_addresses() -> Non
     )
     # THEN nothing is wrong, and the request has all of it
     assert form.findings == () or all(f.severity < Severity.ERROR for f in form.findings), form.findings
-    assert "--subnet 10.20.0.0/16 --subnet 2001:db8::/64" in form.judged.line
-    assert "--aux-address router=10.20.9.1" in form.judged.line
+    assert "--subnet 10.20.0.0/16 --subnet 2001:db8::/64" in form.validation.line
+    assert "--aux-address router=10.20.9.1" in form.validation.line
     assert _text(SPEC.fields["parent"].verdict(form.view)) == "✓ on mgr and w1"
     # WHEN the parent is none of this node THEN that is said at its field
     form.fill({**form.values, "parent": ("eth7",)})
     found = next(f for f in form.findings if f.flag == "parent")
-    assert found.sentence == "mgr has no interface eth7."
+    assert found.message == "mgr has no interface eth7."
     assert found.instead == "eth0 and eth1"
 
 
@@ -152,8 +158,8 @@ def test_a_packet_that_does_not_fit_the_wire_is_seen_and_one_that_does_is_offere
     form = _form(NETWORK="n", driver="overlay", mtu="1450", here="mtu")
     # THEN it is said, with what fits
     found = next(f for f in form.findings if f.flag == "mtu")
-    assert found.sentence.startswith("eth0 on w1 has an MTU of 1400, and VXLAN adds 50 bytes")
-    assert form.take_offer()
+    assert found.message.startswith("eth0 on w1 has an MTU of 1400, and VXLAN adds 50 bytes")
+    assert form.accept_offer()
     assert form.values["mtu"] == ("1350",)
     assert _text(SPEC.fields["mtu"].verdict(form.view)) == "✓ fits eth0, 1400"
     # WHEN it is no number THEN the error stands at the same field
@@ -172,13 +178,13 @@ def test_drivers_say_what_they_are_for_and_host_and_none_are_not_to_be_made() ->
         assert words in side
     # WHEN host is pasted all the same THEN it is refused
     form.fill({"NETWORK": ("n",), "driver": ("host",)})
-    assert any(f.flag == "driver" and 'only one instance of "host"' in f.sentence for f in form.findings)
+    assert any(f.flag == "driver" and 'only one instance of "host"' in f.message for f in form.findings)
     # WHEN a plugin of some nodes is chosen THEN that is said
     engine = _snapshot().engine
     assert engine is not None
     plugged = msgspec.structs.replace(engine, network_plugins=(*engine.network_plugins, "weave"))
     form = _form(replace(_snapshot(), engine=plugged), NETWORK="n", driver="weave")
-    assert any("1 of 3 nodes have the plugin weave" in f.sentence for f in form.findings)
+    assert any("1 of 3 nodes have the plugin weave" in f.message for f in form.findings)
 
 
 @pytest.mark.parametrize(
@@ -208,7 +214,7 @@ def test_a_name_that_is_there_and_a_gateway_outside_are_errors_at_their_fields()
     flags = {f.flag for f in form.findings if f.severity is Severity.ERROR}
     assert {"NETWORK", "gateway"} <= flags
     form.go("gateway")
-    assert form.take_offer()
+    assert form.accept_offer()
     assert form.values["gateway"] == ("10.42.0.1",)
 
 
@@ -225,7 +231,7 @@ def test_a_network_of_one_node_is_checked_as_that_nodes_engine_takes_it() -> Non
     # THEN its name and its subnets are those that count, and the line says where
     found = {f.flag for f in form.findings if f.severity is Severity.ERROR}
     assert found == {"NETWORK", "subnet"}
-    assert form.judged.line.startswith("docker -H ssh://w1 network create")
+    assert form.validation.line.startswith("docker -H ssh://w1 network create")
     assert SPEC.engine.node(form.view) == "w1"
     # WHEN it is made here THEN they are not
     form.fill({**form.values, "node": ("mgr",)})
@@ -260,7 +266,7 @@ def test_what_a_driver_is_for_is_said_alike_in_plan_list_and_form() -> None:
     # GIVEN a driver
     text = purpose("overlay")
     # THEN list, form and plan say it in the same words
-    assert driver_fact("overlay").what.lower() == text.lower()
+    assert driver_fact("overlay").summary.lower() == text.lower()
     assert _text(SPEC.fields["driver"].below(_form(NETWORK="n", driver="overlay").view)) == text
     request = parse_line("network create --driver overlay n")
     assert isinstance(request, NetworkCreate)
@@ -274,10 +280,10 @@ def test_what_a_driver_is_for_is_said_alike_in_plan_list_and_form() -> None:
 
 def test_a_subnet_is_not_approved_where_no_routes_were_read() -> None:
     form = _form(NETWORK="n", subnet="10.77.0.0/24")
-    form.begin(Gathered())
+    form.load(Gathered())
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert _text(SPEC.fields["subnet"].verdict(form.view)) == "253 addresses"
-    form.begin(Gathered(extra=KnownRoutes((), (("m1", "not asked: reached over the network"),), NOW)))
+    form.load(Gathered(extra=KnownRoutes((), (("m1", "not asked: reached over the network"),), NOW)))
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert SPEC.fields["subnet"].verdict(form.view) is None
     assert "not checked against any node's routes. m1: not asked" in str(form.view.errors("subnet"))

@@ -7,7 +7,7 @@ import msgspec
 from backends.change.line import render
 from backends.model import PublishedPort, Snapshot
 from backends.routes import KnownRoutes, NodeRoutes
-from backends.routes_text import Interface
+from backends.routes_text import HostInterface
 from tests.unit.change.world import NOW, by_id, network, node, world
 from tests.unit.forms.support import make, sentences
 from tui.forms.model import Form
@@ -27,7 +27,7 @@ def _snapshot() -> Snapshot:
 def _shared(api: str = "1.41", **values: str) -> Form:
     """The form on three nodes, of which the last is down."""
     machines = tuple(
-        NodeRoutes(id, id, (), (Interface(card, (f"{_snapshot().nodes[id].address}/24",)),), card)
+        NodeRoutes(id, id, (), (HostInterface(card, (f"{_snapshot().nodes[id].address}/24",)),), card)
         for id, card in _CARDS.items()
     )
     spec = form("network-shared")
@@ -35,14 +35,14 @@ def _shared(api: str = "1.41", **values: str) -> Form:
     assert engine is not None
     snapshot = world(nodes=_snapshot().nodes, engine=msgspec.structs.replace(engine, api_version=api))
     found = make(spec.for_cluster(spec, snapshot), snapshot)
-    found.begin(Gathered(extra=KnownRoutes(machines, (("w2", "down, not asked"),), NOW)))
+    found.load(Gathered(extra=KnownRoutes(machines, (("w2", "down, not asked"),), NOW)))
     found.fill({name.replace("_", "-"): (text,) for name, text in {"NETWORK": "lan", **values}.items()})
     return found
 
 
 def _lines(found: Form) -> list[str]:
-    assert found.judged.request is not None, found.findings
-    return render(found.judged.request).split(" && ")
+    assert found.validation.request is not None, found.findings
+    return render(found.validation.request).split(" && ")
 
 
 def test_each_node_gives_out_its_own_part_by_its_own_interface() -> None:
@@ -83,7 +83,7 @@ def test_a_wrong_value_gets_one_sentence_at_its_field() -> None:
     for field, (values, sentence) in wrong.items():
         found = _shared(**values)
         assert sentences(found, field) == [sentence]
-        assert found.judged.request is None
+        assert found.validation.request is None
 
 
 def test_services_that_publish_ports_pause_around_a_new_ingress_network() -> None:

@@ -36,7 +36,7 @@ def test_exec_is_written_as_with_docker_or_with_dashes(words: list[str]) -> None
     # WHEN one command is written in its ways
     _, given = parse(*words)
     # THEN each means the same
-    assert (given.target, given.words, given.user) == ("web", ("ls", "-l"), "root")
+    assert (given.target, given.positionals, given.user) == ("web", ("ls", "-l"), "root")
     assert given.interactive
     assert given.tty
 
@@ -52,7 +52,7 @@ def test_what_follows_the_command_is_the_commands() -> None:
     # WHEN a command has options that we have as well
     _, given = parse("exec", "web", "--", "tool", "--json", "-H", "x", "--")
     # THEN they are left alone
-    assert given.words == ("tool", "--json", "-H", "x", "--")
+    assert given.positionals == ("tool", "--json", "-H", "x", "--")
     assert not given.json
 
 

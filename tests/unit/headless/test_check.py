@@ -79,7 +79,7 @@ def test_whatever_prevents_an_answer_is_unknown(run: Run, words: list[str]) -> N
 
 def test_a_crash_is_unknown(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN an error of ours
-    monkeypatch.setattr(program, "load_here", lambda: 1 / 0)
+    monkeypatch.setattr(program, "load_user_config", lambda: 1 / 0)
     # THEN the exit code of a crash is not taken for a warning
     code, out = run("check", "--json")
     assert (code, json.loads(out)["status"]) == (3, "unknown")

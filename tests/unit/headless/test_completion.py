@@ -30,11 +30,11 @@ def engine() -> Iterator[str]:
 @pytest.fixture(autouse=True)
 def _on_the_engine(engine: str, monkeypatch: pytest.MonkeyPatch, _private_folders: None) -> None:
     monkeypatch.setenv("DOCKER_HOST", engine)
-    monkeypatch.setattr(completion, "_LIMIT", 60.0)
+    monkeypatch.setattr(completion, "_TIMEOUT", 60.0)
 
 
 def words(line: str) -> list[str]:
-    return [word for word, _ in completion.offers(f"dnet-tui {line}")]
+    return [word for word, _ in completion.completions(f"dnet-tui {line}")]
 
 
 @pytest.mark.parametrize("command", list(arguments.OPTIONS))

@@ -25,11 +25,11 @@ from backends.files.access import ContainerFiles
 from backends.files.copying import absolute, copy_in
 from backends.files.editing import read_content, write_content
 from backends.files.folder import list_folder
-from backends.files.tree import Progress
+from backends.files.tree import CopyProgress
 from backends.files.writing import Declined
 from backends.model import Kind
 from tests.unit.cluster.test_on_fake import cluster_on
-from tui.actions.copy_line import CopyLine, copied_by, parse_copy
+from tui.actions.copy_line import CopyLine, cp_arguments, parse_copy
 from tui.cli import UsageError
 from tui.headless import cp
 from tui.headless.arguments import Arguments
@@ -75,12 +75,12 @@ async def test_a_file_goes_there_and_back(tmp_path: Path, capsys: pytest.Capture
     source = tmp_path / "in"
     source.write_bytes(bytes(range(256)) * 100)
     async with connected() as connection:
-        assert await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/tmp/there"))) == 0
-        assert await cp.run(connection, Arguments("cp", words=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
+        assert await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/there"))) == 0
+        assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
         # THEN an image without any shell takes and gives files too
-        assert await cp.run(connection, Arguments("cp", words=(str(source), "cert-watcher:/there"))) == 0
+        assert await cp.run(connection, Arguments("cp", positionals=(str(source), "cert-watcher:/there"))) == 0
         with pytest.raises(BackendError, match="There is no /nosuch in the container"):
-            await cp.run(connection, Arguments("cp", words=("toolbox:/nosuch", str(tmp_path))))
+            await cp.run(connection, Arguments("cp", positionals=("toolbox:/nosuch", str(tmp_path))))
     assert (tmp_path / "out").read_bytes() == source.read_bytes()
     assert "25 KiB copied to toolbox:/tmp/there" in capsys.readouterr().err
 
@@ -108,15 +108,15 @@ async def test_a_way_over_a_missing_folder_is_shortened_as_docker_does(
     # GIVEN programs that go through each folder, as real ones do
     monkeypatch.setattr(ShellState, "path", lambda _, given: given)
     async with connected() as connection:
-        assert await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/tmp/nosuch/../there"))) == 0
-        assert await cp.run(connection, Arguments("cp", words=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
+        assert await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/nosuch/../there"))) == 0
+        assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
         # WHEN the container has mounted something over the folder by itself THEN that is no success
         monkeypatch.setattr(ContainerFiles, "run", no_such_file)
         with pytest.raises(BackendError, match=r"has mounted something over /tmp.* Nothing was copied\.$"):
-            await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/tmp/a b")))
+            await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/a b")))
         # WHEN a folder is known to be in memory THEN the hint is a line that works
         with pytest.raises(BackendError, match="/dev is kept in memory") as caught:
-            await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/dev/shm/a b")))
+            await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/dev/shm/a b")))
         assert "dnet-tui exec -i toolbox -- tee '/dev/shm/a b' < FILE" in caught.value.hint
 
 
@@ -140,9 +140,9 @@ async def test_a_cancelled_copy_leaves_nothing_with_or_without_programs(
         old = await text_of(connection, name, "/etc/passwd")
         monkeypatch.setattr(SdkEngine, "write_files", cancelled)
         with pytest.raises(asyncio.CancelledError):
-            await cp.run(connection, Arguments("cp", words=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
+            await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
         assert capsys.readouterr().err == "dnet-tui: cancelled. Nothing of it is left.\n"
-        await cp.run(connection, Arguments("cp", words=(f"{name}:/etc", str(tmp_path))))
+        await cp.run(connection, Arguments("cp", positionals=(f"{name}:/etc", str(tmp_path))))
     assert (tmp_path / "etc" / "passwd").read_bytes() == old
     assert not list((tmp_path / "etc").glob(".*"))
 
@@ -153,7 +153,7 @@ async def test_a_lost_connection_names_what_may_be_left(tmp_path: Path, monkeypa
         monkeypatch.setattr(SdkEngine, "write_files", AsyncMock(side_effect=Disconnected("It was lost.")))
         monkeypatch.setattr(ContainerFiles, "run", AsyncMock(side_effect=Disconnected("It was lost.")))
         with pytest.raises(Disconnected, match=r"Nothing was copied\. .* may be left .*: /tmp/\.f\.\w+\.dnet-part\.$"):
-            await cp.run(connection, Arguments("cp", words=(str(tmp_path / "in"), "toolbox:/tmp/f")))
+            await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), "toolbox:/tmp/f")))
 
 
 @pytest.mark.parametrize("failing", ["the trial link", "the link"])
@@ -174,7 +174,7 @@ async def test_a_failure_after_staging_says_what_may_be_lost(
         box = next(c for c in cluster.snapshot.containers.values() if c.name == name)
         old = await text_of(connection, name, "/etc/passwd")
         with pytest.raises(BackendError) as caught:
-            await copy_in(cluster, box, str(tmp_path / "in"), "/etc/passwd", Progress())
+            await copy_in(cluster, box, str(tmp_path / "in"), "/etc/passwd", CopyProgress())
         assert await text_of(connection, name, "/etc/passwd") == old
         if failing == "the link":
             # THEN the complete copy is not removed
@@ -185,7 +185,7 @@ async def test_a_failure_after_staging_says_what_may_be_lost(
         # THEN on a file system without hard links it is written in place, and only after a yes
         assert isinstance(caught.value, Declined)
         calls = itertools.count(1)
-        await cp.run(connection, Arguments("cp", yes=True, words=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
+        await cp.run(connection, Arguments("cp", yes=True, positionals=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
         assert await text_of(connection, name, "/etc/passwd") == b"new"
 
 
@@ -202,7 +202,7 @@ async def test_a_link_that_collides_with_another_copy_is_made_again(
 
     monkeypatch.setattr(SdkEngine, "write_files", colliding)
     async with connected() as connection:
-        await cp.run(connection, Arguments("cp", words=(str(tmp_path / "in"), "cert-watcher:/etc/passwd")))
+        await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), "cert-watcher:/etc/passwd")))
         assert await text_of(connection, "cert-watcher", "/etc/passwd") == b"new"
 
 
@@ -211,21 +211,21 @@ async def test_production_overwrites_only_with_the_name(tmp_path: Path) -> None:
     source.write_text("first")
     async with connected(production=True) as connection:
         # GIVEN a new file, which needs no confirmation
-        await cp.run(connection, Arguments("cp", words=(str(source), "toolbox:/tmp")))
+        await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp")))
         source.write_text("second")
         for words in ((str(source), "toolbox:/tmp"), (f"{tmp_path}/.", "toolbox:/tmp")):
             for given in (Arguments("cp"), Arguments("cp", yes=True), Arguments("cp", confirm="other")):
                 with pytest.raises(UsageError, match=r"--confirm (has to be )?toolbox"):
-                    await cp.run(connection, replace(given, words=words))
+                    await cp.run(connection, replace(given, positionals=words))
         assert await text_of(connection, "toolbox", "/tmp/f") == b"first"
-        await cp.run(connection, Arguments("cp", confirm="toolbox", words=(str(source), "toolbox:/tmp")))
+        await cp.run(connection, Arguments("cp", confirm="toolbox", positionals=(str(source), "toolbox:/tmp")))
         assert await text_of(connection, "toolbox", "/tmp/f") == b"second"
 
 
 @pytest.mark.parametrize("source", ["toolbox:/etc/hostname", "toolbox:/etc/."])
 async def test_production_overwrites_local_files_only_with_the_name(tmp_path: Path, source: str) -> None:
     (tmp_path / "hostname").write_text("precious")
-    given = Arguments("cp", words=(source, str(tmp_path)))
+    given = Arguments("cp", positionals=(source, str(tmp_path)))
     async with connected(production=True) as connection:
         with pytest.raises(UsageError, match=r"overwrites \S+/hostname on this machine.* --confirm toolbox"):
             await cp.run(connection, given)
@@ -239,7 +239,7 @@ async def test_a_local_file_that_gets_another_mode_is_named(
     tmp_path: Path, source: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "hostname").touch(0o600)
-    given = Arguments("cp", words=(source, str(tmp_path)))
+    given = Arguments("cp", positionals=(source, str(tmp_path)))
     async with connected(production=True) as connection:
         with pytest.raises(UsageError, match=r"hostname will have mode 0644 \(was 0600\)"):
             await cp.run(connection, given)
@@ -253,7 +253,7 @@ async def test_a_copy_is_done_although_its_end_cannot_be_journaled(
     (tmp_path / "f").write_text("new")
     monkeypatch.setattr(Journal, "append", Mock(side_effect=[None, OSError("No space left on device")]))
     async with connected() as connection:
-        assert await cp.run(connection, Arguments("cp", words=(str(tmp_path / "f"), "toolbox:/tmp"))) == 0
+        assert await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "f"), "toolbox:/tmp"))) == 0
     assert Journal.append.call_count == 2
 
 
@@ -275,12 +275,12 @@ async def test_programs_of_the_image_are_limited(monkeypatch: pytest.MonkeyPatch
 
 async def test_a_readonly_session_copies_out_only(tmp_path: Path) -> None:
     async with connected(readonly=True) as connection:
-        assert await cp.run(connection, Arguments("cp", words=("toolbox:/etc/hostname", str(tmp_path)))) == 0
+        assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/etc/hostname", str(tmp_path)))) == 0
         with pytest.raises(ReadOnly):
-            await cp.run(connection, Arguments("cp", words=(str(tmp_path / "hostname"), "toolbox:/tmp")))
+            await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "hostname"), "toolbox:/tmp")))
 
 
 def test_a_copy_in_the_journal_is_told_by_its_line() -> None:
-    assert copied_by("docker -H ssh://worker-1 cp './a b' web:/x") == "'./a b' web:/x"
-    assert copied_by("docker cp a web:/x") == "a web:/x"
-    assert copied_by("docker service scale cp=3") == ""
+    assert cp_arguments("docker -H ssh://worker-1 cp './a b' web:/x") == "'./a b' web:/x"
+    assert cp_arguments("docker cp a web:/x") == "a web:/x"
+    assert cp_arguments("docker service scale cp=3") == ""

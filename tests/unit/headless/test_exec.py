@@ -17,7 +17,7 @@ from backends.model import SwarmMembership as Membership
 from tui.cli import UsageError
 from tui.headless import exec
 from tui.headless.arguments import Arguments
-from tui.headless.pipes import Inlet, Outlet
+from tui.headless.pipes import ThreadedReader, ThreadedWriter
 
 
 @dataclass
@@ -96,7 +96,7 @@ class Swarm:
 
 
 def wanted(**more: object) -> Arguments:
-    return Arguments("exec", target="web", words=("x",), **more)  # type: ignore[arg-type]
+    return Arguments("exec", target="web", positionals=("x",), **more)  # type: ignore[arg-type]
 
 
 async def test_all_bytes_pass_and_streams_stay_apart(capfdbinary: pytest.CaptureFixture[bytes]) -> None:
@@ -150,7 +150,7 @@ async def test_a_pipe_that_nobody_reads_is_told() -> None:
     # GIVEN a pipe whose reader has gone
     source, sink = os.pipe()
     os.close(source)
-    outlet = Outlet(sink)
+    outlet = ThreadedWriter(sink)
     # WHEN something is written, THEN it fails as a write does
     await outlet.put(b"x")
     with pytest.raises(BrokenPipeError):
@@ -162,7 +162,7 @@ async def test_more_than_a_pipe_holds_goes_through_a_descriptor_that_does_not_bl
     # GIVEN a pipe that somebody else made non-blocking
     source, sink = os.pipe()
     os.set_blocking(sink, False)
-    inlet, outlet = Inlet(source), Outlet(sink)
+    inlet, outlet = ThreadedReader(source), ThreadedWriter(sink)
     data = os.urandom(1 << 20)
 
     # WHEN more than it holds is written at once

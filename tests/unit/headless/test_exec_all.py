@@ -8,11 +8,11 @@ from tests.unit.headless.test_exec import Ran, Swarm
 from tui.headless import exec_all, results
 from tui.headless.arguments import Arguments
 from tui.headless.plain import Style
-from tui.headless.results import Result, grouped, worst
+from tui.headless.results import ExecResult, grouped, worst
 
 
-def result(name: str, out: bytes, code: int = 0, err: bytes = b"") -> Result:
-    return Result(name, "n1", f"id-{name}", code=code, stdout=out, stderr=err, worst=code)
+def result(name: str, out: bytes, code: int = 0, err: bytes = b"") -> ExecResult:
+    return ExecResult(name, "n1", f"id-{name}", code=code, stdout=out, stderr=err, worst=code)
 
 
 def test_equal_results_are_told_once_most_first() -> None:
@@ -38,7 +38,7 @@ async def test_lines_that_differ_are_marked(capfd: pytest.CaptureFixture[str]) -
     # GIVEN three replicas of which one says something else in its second line
     swarm = Swarm({"web.1": Ran(b"a\nb\n"), "web.2": Ran(b"a\nB\n", err=b"oh\n", code=4), "web.3": Ran(b"a\nb\n")})
     # WHEN a command is run on all
-    code = await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, words=("x",)), Style())
+    code = await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, positionals=("x",)), Style())
     # THEN what is equal stands once, and what is not is marked
     assert code == 4
     assert capfd.readouterr().out == (
@@ -48,17 +48,17 @@ async def test_lines_that_differ_are_marked(capfd: pytest.CaptureFixture[str]) -
 
 async def test_endless_output_is_cut_and_said_so(capfd: pytest.CaptureFixture[str]) -> None:
     # GIVEN a replica that writes more than is kept
-    swarm = Swarm({"web.1": Ran(b"x" * (results.CAP + 2048))})
+    swarm = Swarm({"web.1": Ran(b"x" * (results.MAX_OUTPUT + 2048))})
     # WHEN its output is shown
-    await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, words=("x",)), Style())
+    await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, positionals=("x",)), Style())
     out = capfd.readouterr().out
     # THEN the rest is counted
     assert out.endswith("  2 KiB more omitted\n")
-    assert out.count("x") == results.CAP + 1
+    assert out.count("x") == results.MAX_OUTPUT + 1
 
 
 async def test_bytes_that_are_no_text_are_base64(capfd: pytest.CaptureFixture[str]) -> None:
     swarm = Swarm({"web.1": Ran(b"\xff\x00")})
-    await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, json=True, words=("x",)), Style())
+    await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, json=True, positionals=("x",)), Style())
     out = capfd.readouterr().out
     assert '"encoding":"base64","stdout":"/wA="' in out

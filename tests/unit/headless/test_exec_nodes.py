@@ -74,7 +74,7 @@ async def test_equal_answers_are_told_once_and_who_was_not_asked_is_named(capfd:
         "w2": Unreachable("No route."),
     }
     # WHEN a command is run on all
-    code, asked = await ran(said, Arguments("exec", nodes=True, words=("uname", "-r")))
+    code, asked = await ran(said, Arguments("exec", nodes=True, positionals=("uname", "-r")))
     # THEN both are told together, the third with its reason
     out, err = capfd.readouterr()
     assert out == f"{NODE}, w1  exit 0\n  6.1\n"
@@ -84,7 +84,7 @@ async def test_equal_answers_are_told_once_and_who_was_not_asked_is_named(capfd:
 
 async def test_the_worst_code_wins_and_json_tells_each(capfd: pytest.CaptureFixture[str]) -> None:
     said: dict[str, Completed | Exception] = {NODE: fine(b"a"), "w1": fine(b"b", 4), "w2": Completed(-1, b"", b"")}
-    code, _ = await ran(said, Arguments("exec", nodes=True, json=True, words=("x",)))
+    code, _ = await ran(said, Arguments("exec", nodes=True, json=True, positionals=("x",)))
     rows = {row["name"]: row for row in map(json.loads, capfd.readouterr().out.splitlines())}
     assert code == 4
     assert [rows[name]["exit_code"] for name in (NODE, "w1", "w2")] == [0, 4, None]
@@ -93,7 +93,7 @@ async def test_the_worst_code_wins_and_json_tells_each(capfd: pytest.CaptureFixt
 
 
 async def test_one_node_alone(capfd: pytest.CaptureFixture[str]) -> None:
-    code, asked = await ran({"w1": fine(b"", 7)}, Arguments("exec", nodes=True, node="w1", words=("exit 7",)))
+    code, asked = await ran({"w1": fine(b"", 7)}, Arguments("exec", nodes=True, node="w1", positionals=("exit 7",)))
     assert (code, asked.lines) == (7, ["exit 7"])
 
 
@@ -120,7 +120,7 @@ def test_one_word_is_a_line_and_several_are_arguments(words: tuple[str, ...], li
 )
 def test_what_stands_behind_is_the_command(given: list[str], words: tuple[str, ...]) -> None:
     found = arguments.parse(cli.parse(["exec", *given]))
-    assert (found.nodes, found.target, found.words) == (True, "", words)
+    assert (found.nodes, found.target, found.positionals) == (True, "", words)
 
 
 @pytest.mark.parametrize("given", [["--nodes"], ["--nodes", "-t", "--", "x"], ["--nodes", "-u", "me", "--", "x"]])

@@ -10,7 +10,7 @@ import pytest
 
 from backends.errors import BackendError
 from backends.fake import FakeServer
-from backends.forwards import Dialer, Way
+from backends.forwards import Dialer, ForwardRoute
 from backends.model import Kind
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.headless import forward
@@ -29,7 +29,7 @@ async def test_a_container_that_stops_is_told_once_and_not_dialled(
 
     async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER, Kind.NODE, Kind.SERVICE) as cluster:
         box = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
-        running = asyncio.ensure_future(forward.run(cluster, Arguments("forward", words=("toolbox", "80"))))
+        running = asyncio.ensure_future(forward.run(cluster, Arguments("forward", positionals=("toolbox", "80"))))
         await until(lambda: running.done() or says("ctrl-c ends it"), "the port")
         port = int(re.findall(r"127\.0\.0\.1:(\d+)", said)[0])
         engine = await cluster.engine_at(box.node_id)
@@ -37,10 +37,10 @@ async def test_a_container_that_stops_is_told_once_and_not_dialled(
         await engine.call("POST", f"/containers/{box.id}/kill")
         await until(lambda: says("toolbox has stopped"), "the word of it")
         with pytest.raises(BackendError, match=r"^toolbox is exited; a port needs a running one\.$"):
-            await forward.run(cluster, Arguments("forward", words=("toolbox", "80")))
+            await forward.run(cluster, Arguments("forward", positionals=("toolbox", "80")))
         # THEN connections are closed without trying its old address, which may not even refuse them
-        dialled: list[Way] = []
-        monkeypatch.setattr(Dialer, "_by", lambda _, way: dialled.append(way))
+        dialled: list[ForwardRoute] = []
+        monkeypatch.setattr(Dialer, "_connect_via", lambda _, way: dialled.append(way))
         for _ in range(2):
             reader, writer = await asyncio.open_connection("127.0.0.1", port)
             assert await reader.read() == b""

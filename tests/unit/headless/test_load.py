@@ -9,15 +9,15 @@ from typing import Any, cast
 from backends.model import Key, Kind, Link, LinkState
 from tests.unit.state.test_load import swarm
 from tui.headless.arguments import Arguments
-from tui.headless.load import _named, measured
+from tui.headless.load import _resolve_targets, wait_for_metrics
 
 
 def test_replicas_are_measured_where_only_their_task_is_known() -> None:
     # GIVEN a service with a replica on a node whose engine refuses us
-    found = _named(swarm(), Arguments("stats", words=("web",)), ())
+    found = _resolve_targets(swarm(), Arguments("stats", positionals=("web",)), ())
     # THEN it is among those that are measured
     assert {Key(Kind.CONTAINER, "a" * 64), Key(Kind.TASK, "t2")} <= set(found)
-    assert Key(Kind.TASK, "t2") in _named(swarm(), Arguments("stats", words=("web.2",)), ())
+    assert Key(Kind.TASK, "t2") in _resolve_targets(swarm(), Arguments("stats", positionals=("web.2",)), ())
 
 
 async def test_machines_are_waited_for_whose_engine_refuses_us() -> None:
@@ -31,5 +31,5 @@ async def test_machines_are_waited_for_whose_engine_refuses_us() -> None:
         return True
 
     # WHEN its figures come later THEN they are there, and nothing is missing
-    assert await measured(cast(Any, cluster), cast(Any, SimpleNamespace(change=change)), 5.0) == ()
+    assert await wait_for_metrics(cast(Any, cluster), cast(Any, SimpleNamespace(change=change)), 5.0) == ()
     assert cluster.snapshot is whole

@@ -10,7 +10,7 @@ import pytest
 
 from backends.errors import BackendError, NotManager, TimedOut
 from backends.model import Changes, EngineInfo, Kind, Link, LinkState, Node, Service, Snapshot, SwarmMembership
-from tui.headless.settle import ClusterWatch, Need, answer_state, unasked
+from tui.headless.settle import ClusterWatch, Need, settle_progress, skipped_nodes
 
 NEED = Need(frozenset({Kind.NODE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
 SERVICES = Need(frozenset({Kind.SERVICE, Kind.NODE}), frozenset({Kind.SERVICE}))
@@ -40,7 +40,7 @@ def known(**more: object) -> Snapshot:
 @pytest.mark.parametrize("state", [LinkState.UNREACHABLE, LinkState.DENIED])
 def test_an_engine_that_cannot_be_reached_ends_the_wait_at_once(state: LinkState) -> None:
     # WHEN the engine we were given is not there, THEN there will be no answer, for its reason
-    failed = answer_state(Snapshot(link=link(state, "No such socket.")), NEED).failed
+    failed = settle_progress(Snapshot(link=link(state, "No such socket.")), NEED).failed
     assert str(failed) == "No such socket."
 
 
@@ -48,7 +48,7 @@ def test_containers_of_this_node_are_waited_for_although_another_told_its_own() 
     # GIVEN containers listed by another node only
     snapshot = known(listed_on={(Kind.CONTAINER, "n2"): 1.0}, links={"n2": link(LinkState.LIVE)})
     # WHEN it is judged, THEN ours are still to come
-    assert answer_state(snapshot, NEED).waiting == ("containers",)
+    assert settle_progress(snapshot, NEED).waiting == ("containers",)
 
 
 @pytest.mark.parametrize(
@@ -68,21 +68,26 @@ def test_other_nodes_are_waited_for_while_they_may_still_answer(
     on = {(Kind.CONTAINER, id): 1.0 for id in ("n1", *listed)}
     snapshot = known(links={id: link(state) for id, state in links.items()}, listed_on=on)
     # WHEN it is judged, THEN those are waited for that will tell more
-    assert answer_state(snapshot, NEED).pending == pending
+    assert settle_progress(snapshot, NEED).pending == pending
     # THEN not where only one node matters, or none but ours
-    assert answer_state(snapshot, replace(NEED, only="n3")).pending == frozenset()
-    assert answer_state(snapshot, replace(NEED, everywhere=False)).pending == frozenset()
+    assert settle_progress(snapshot, replace(NEED, only="n3")).pending == frozenset()
+    assert settle_progress(snapshot, replace(NEED, everywhere=False)).pending == frozenset()
 
 
 def test_each_node_that_is_missing_is_named_with_its_reason() -> None:
     # GIVEN one node that refuses and one that is down without a link
     snapshot = known(links={"n2": link(LinkState.DENIED, "The login was refused.")})
     # WHEN the answer is judged, THEN both are missing, each for its own reason
-    assert [(u.node, u.reason) for u in unasked(snapshot, NEED)] == [("w1", "The login was refused."), ("w2", "down")]
+    assert [(u.node, u.reason) for u in skipped_nodes(snapshot, NEED)] == [
+        ("w1", "The login was refused."),
+        ("w2", "down"),
+    ]
 
 
 def test_of_what_managers_know_only_nodes_that_are_down_are_missing() -> None:
-    assert [(u.node, u.reason) for u in unasked(known(), SERVICES)] == [("w2", "down; its tasks may have changed")]
+    assert [(u.node, u.reason) for u in skipped_nodes(known(), SERVICES)] == [
+        ("w2", "down; its tasks may have changed")
+    ]
 
 
 def test_a_plain_engine_lacks_nothing() -> None:
@@ -94,10 +99,10 @@ def test_a_plain_engine_lacks_nothing() -> None:
         listed_on={(Kind.CONTAINER, ""): 1.0},
     )
     # WHEN its containers are listed, THEN that is all
-    assert answer_state(snapshot, NEED).whole
-    assert unasked(snapshot, NEED) == []
+    assert settle_progress(snapshot, NEED).complete
+    assert skipped_nodes(snapshot, NEED) == []
     # WHEN services are asked for, THEN it says that there are none to ask for
-    assert isinstance(answer_state(replace(snapshot, listed={}), SERVICES).failed, NotManager)
+    assert isinstance(settle_progress(replace(snapshot, listed={}), SERVICES).failed, NotManager)
 
 
 def test_a_worker_tells_its_own_and_that_others_may_be_missing() -> None:
@@ -107,8 +112,8 @@ def test_a_worker_tells_its_own_and_that_others_may_be_missing() -> None:
         nodes={}, engine=EngineInfo(id="e", swarm=membership), manager_problem="This node is a worker.", listed={}
     )
     # WHEN containers are listed, THEN the answer is whole as far as it goes, and says so
-    assert answer_state(snapshot, NEED).whole
-    (missing,) = unasked(snapshot, NEED)
+    assert settle_progress(snapshot, NEED).complete
+    (missing,) = skipped_nodes(snapshot, NEED)
     assert "This node is a worker." in missing.reason
     assert missing.hint == "Ask a manager: dnet-tui -H ssh://10.0.0.9 ..."
 
@@ -117,8 +122,8 @@ def test_tasks_of_named_services_are_waited_for() -> None:
     need = replace(SERVICES, services=frozenset({"s1", "gone"}))
     snapshot = known(services={"s1": Service(id="s1", name="web")})
     # WHEN they were not read, THEN they are waited for by name; of a service that went nothing is
-    assert answer_state(snapshot, need).waiting == ("tasks of web",)
-    assert answer_state(replace(snapshot, tasks_of={"s1": 1.0}), need).whole
+    assert settle_progress(snapshot, need).waiting == ("tasks of web",)
+    assert settle_progress(replace(snapshot, tasks_of={"s1": 1.0}), need).complete
 
 
 class Told:
@@ -156,7 +161,7 @@ async def test_nodes_that_are_late_are_missing_but_the_rest_is_an_answer() -> No
     # WHEN a node has not answered in time
     answer = await ClusterWatch(cluster).settle(NEED, 0.01)  # type: ignore[arg-type]
     # THEN what others told is the answer, and it is named
-    assert ("w1", "no answer within 0.01 s") in [(u.node, u.reason) for u in answer.unasked]
+    assert ("w1", "no answer within 0.01 s") in [(u.node, u.reason) for u in answer.skipped]
 
 
 @pytest.mark.parametrize(

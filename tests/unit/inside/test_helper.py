@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from backends.inside.helper import equal_command
+from backends.inside.helper import equivalent_command
 
 
 @pytest.mark.parametrize(
     ("api", "old"), [("1.41", True), ("1.43", True), ("1.44", False), ("1.55", False), ("", False)]
 )
 def test_the_command_suits_the_cli_of_the_engine(api: str, old: bool) -> None:
-    assert ("readonly,bind-nonrecursive " if old else "readonly,bind-recursive=disabled ") in equal_command(api)
+    assert ("readonly,bind-nonrecursive " if old else "readonly,bind-recursive=disabled ") in equivalent_command(api)
 
 
 def test_a_rootless_engine_binds_recursively() -> None:
-    assert "dst=/node,readonly " in equal_command("1.51", rootless=True)
+    assert "dst=/node,readonly " in equivalent_command("1.51", rootless=True)

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from backends.inside import program as inside
-from backends.joining.machine import ask_facts
+from backends.joining.machine import fetch_facts
 from backends.joining.probers import start_agent
-from backends.local_machine import Here
+from backends.local_machine import LocalMachine
 from backends.watcher import program as watcher
 
 ROOT = Path(__file__).parents[3]
@@ -52,10 +52,10 @@ async def test_programs_on_a_joining_machine(marker: Path, monkeypatch: pytest.M
     monkeypatch.setenv("PYTHONPATH", str(marker.parent))
     monkeypatch.setenv("PATH", f".:{os.defpath}")
     (marker.parent / "sh").unlink()  # the login shell, which sshd starts by its absolute path
-    assert (await ask_facts(Here())).root == (os.getuid() == 0)
-    agent = await start_agent(Here(), sys.executable, root=True)
+    assert (await fetch_facts(LocalMachine())).root == (os.getuid() == 0)
+    agent = await start_agent(LocalMachine(), sys.executable, root=True)
     try:
-        assert await agent.heard() == frozenset()
+        assert await agent.received() == frozenset()
     finally:
         await agent.close()
     assert not marker.exists()

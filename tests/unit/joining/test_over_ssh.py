@@ -8,20 +8,20 @@ import pytest
 
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.joining.over_ssh import SshWays
+from backends.joining.over_ssh import SshHostConnector
 from backends.machines import Machines
 from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 
 
-async def ways(machines: Machines) -> SshWays:
-    return SshWays(cast(SwarmCluster, None), machines, SdkEngine, False)
+async def ways(machines: Machines) -> SshHostConnector:
+    return SshHostConnector(cast(SwarmCluster, None), machines, SdkEngine, False)
 
 
 @pytest.mark.parametrize("text", ["", "two words", "-oProxyCommand=x", "a@b@c d", "host:99999", "$(x)", "\x1b[31m"])
 async def test_what_is_no_machine_is_refused_before_anything_is_asked(text: str) -> None:
     with pytest.raises(Unreachable):
-        (await ways(Machines())).guest(text)
+        (await ways(Machines())).target(text)
 
 
 async def test_the_login_that_was_typed_leads_to_the_node_it_becomes() -> None:
@@ -40,7 +40,7 @@ async def test_the_login_that_was_typed_leads_to_the_node_it_becomes() -> None:
 
 
 async def test_a_guest_is_called_as_it_was_typed_until_it_is_known() -> None:
-    guest = (await ways(Machines())).guest("deploy@worker-6")
+    guest = (await ways(Machines())).target("deploy@worker-6")
     assert guest.login == "deploy@worker-6"
     assert await guest.machine() is None
     await guest.close()

@@ -13,10 +13,10 @@ import pytest
 from backends.api import Completed
 from backends.errors import Disconnected
 from backends.fake.joining import FakeMachine, FakeNet
-from backends.joining.machine import Facts, ask_facts
-from backends.joining.ports import Arrives, PortEnd, Tried, try_ports
+from backends.joining.machine import Facts, fetch_facts
+from backends.joining.ports import PortEnd, PortResults, Reachability, check_ports
 from backends.joining.probers import Bash, Prober, prober_on, start_agent
-from backends.local_machine import Here
+from backends.local_machine import LocalMachine
 
 PYTHON = Facts(python="python3", root=True)
 
@@ -27,8 +27,8 @@ def end(name: str, address: str, net: FakeNet, *, manager: int = 0, tools: str =
     return PortEnd(name, address, machine, facts, manager)
 
 
-def lost(tried: Tried) -> set[tuple[str, int, str, bool]]:
-    return {(p.node, p.port, p.protocol, p.inward) for p in tried.probes if p.arrives is Arrives.NO}
+def lost(tried: PortResults) -> set[tuple[str, int, str, bool]]:
+    return {(p.node, p.port, p.protocol, p.inbound) for p in tried.probes if p.result is Reachability.NO}
 
 
 async def test_all_that_is_open_arrives_both_ways() -> None:
@@ -36,9 +36,9 @@ async def test_all_that_is_open_arrives_both_ways() -> None:
     net = FakeNet()
     nodes = [end("m1", "10.0.0.1", net, manager=2377), end("w1", "10.0.0.2", net)]
     # WHEN the ports are tried
-    found = await try_ports(end("new", "10.0.0.9", net), nodes)
+    found = await check_ports(end("new", "10.0.0.9", net), nodes)
     # THEN all arrives: 2377 towards the manager, the others with both nodes and both ways
-    assert {probe.arrives for probe in found.probes} == {Arrives.YES}
+    assert {probe.result for probe in found.probes} == {Reachability.YES}
     assert len(found.probes) == 2 * 7 + 1
 
 
@@ -47,7 +47,7 @@ async def test_what_a_filter_drops_is_named_by_its_way() -> None:
     # GIVEN a machine that lets no gossip in, and a node that lets no overlay traffic in
     net.blocked |= {("", "10.0.0.9", "udp", 7946), ("10.0.0.9", "10.0.0.2", "udp", 4789), ("", "10.0.0.9", "tcp", 7946)}
     nodes = [end("m1", "10.0.0.1", net, manager=2377), end("w1", "10.0.0.2", net)]
-    found = await try_ports(end("new", "10.0.0.9", net), nodes)
+    found = await check_ports(end("new", "10.0.0.9", net), nodes)
     # THEN just that is lost
     assert lost(found) == {
         ("m1", 7946, "udp", True),
@@ -62,17 +62,17 @@ async def test_who_cannot_listen_leaves_it_unknown() -> None:
     net = FakeNet()
     # GIVEN a node on which no commands can be run
     away = PortEnd("w1", "10.0.0.2", None, reason="its host key has changed")
-    found = await try_ports(end("new", "10.0.0.9", net), [away])
+    found = await check_ports(end("new", "10.0.0.9", net), [away])
     # THEN what needs that node is not known, and says why
-    unknown = [p for p in found.probes if p.arrives is Arrives.UNKNOWN]
+    unknown = [p for p in found.probes if p.result is Reachability.UNKNOWN]
     assert {p.note for p in unknown} == {"its host key has changed"}
-    assert {(p.port, p.protocol, p.inward) for p in unknown} >= {(7946, "udp", True), (7946, "udp", False)}
+    assert {(p.port, p.protocol, p.inbound) for p in unknown} >= {(7946, "udp", True), (7946, "udp", False)}
     assert lost(found) == set()
 
 
 async def test_another_port_of_overlay_traffic_is_the_one_that_is_tried() -> None:
     net = FakeNet()
-    found = await try_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net)], data_port=5789)
+    found = await check_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net)], data_port=5789)
     assert {p.port for p in found.probes if p.protocol == "udp"} == {7946, 5789}
 
 
@@ -80,11 +80,11 @@ async def test_a_manager_is_tried_where_it_answers() -> None:
     net = FakeNet()
     # GIVEN a swarm that listens on 2400, and nothing but that open at its manager
     net.blocked |= {("10.0.0.9", "10.0.0.1", "tcp", 2377)}
-    found = await try_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net, manager=2400)])
+    found = await check_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net, manager=2400)])
     # THEN it is reached, and the machine that joins is tried at the port that it will take
     assert lost(found) == set()
-    assert {p.port for p in found.probes if p.protocol == "tcp" and not p.inward} == {2400, 7946}
-    assert {p.port for p in found.probes if p.protocol == "tcp" and p.inward} == {2377, 7946}
+    assert {p.port for p in found.probes if p.protocol == "tcp" and not p.inbound} == {2400, 7946}
+    assert {p.port for p in found.probes if p.protocol == "tcp" and p.inbound} == {2377, 7946}
 
 
 async def test_the_agent_listens_connects_and_hears_on_a_real_machine() -> None:
@@ -92,7 +92,7 @@ async def test_the_agent_listens_connects_and_hears_on_a_real_machine() -> None:
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
-    here = Here()
+    here = LocalMachine()
     one = await start_agent(here, sys.executable, root=True)
     two = await start_agent(here, sys.executable, root=True)
     try:
@@ -104,7 +104,7 @@ async def test_the_agent_listens_connects_and_hears_on_a_real_machine() -> None:
         assert await two.connect([("127.0.0.1", port)]) == {("127.0.0.1", port): "ours"}
         await two.send([("127.0.0.1", port)], "dnet-test|7")
         async with asyncio.timeout(60):
-            while (port, "dnet-test|7") not in await one.heard():
+            while (port, "dnet-test|7") not in await one.received():
                 await asyncio.sleep(0.01)
         # and a port that is taken says so
         again = await two.listen("dnet-test", tcp=[port])
@@ -121,11 +121,11 @@ async def test_the_agent_listens_connects_and_hears_on_a_real_machine() -> None:
 
 
 async def test_an_agent_that_ends_is_told_of() -> None:
-    agent = await start_agent(Here(), "/bin/true", root=True)
+    agent = await start_agent(LocalMachine(), "/bin/true", root=True)
 
     async def until_it_ends() -> None:
         while True:
-            await agent.ask("told")
+            await agent.request("told")
 
     with pytest.raises(Disconnected):
         await asyncio.wait_for(until_it_ends(), 60)
@@ -167,11 +167,11 @@ async def test_without_python_bash_connects_and_sends_and_says_that_it_cannot_li
 
 
 async def test_facts_of_this_very_machine() -> None:
-    found = await ask_facts(Here(), towards="127.0.0.1")
+    found = await fetch_facts(LocalMachine(), towards="127.0.0.1")
     # THEN what every machine has is there, and its clock is our own
     assert found.python or found.bash
     assert found.ahead is not None
-    assert abs(found.ahead) <= found.unsure + 0.1
+    assert abs(found.ahead) <= found.uncertainty + 0.1
 
 
 def test_the_agent_runs_on_old_machines() -> None:
@@ -186,10 +186,10 @@ async def test_ports_are_free_as_soon_as_the_agent_is_closed() -> None:
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
-    agent = await start_agent(Here(), sys.executable, root=True)
+    agent = await start_agent(LocalMachine(), sys.executable, root=True)
     assert (await agent.listen("dnet-test", tcp=[port]))["tcp"][port] == "ok"
     # WHEN it lets go THEN another one has the port at once
-    await agent.ask("stop")
+    await agent.request("stop")
     with socket.socket() as other:
         other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         other.bind(("127.0.0.1", port))

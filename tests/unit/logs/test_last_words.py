@@ -13,8 +13,8 @@ from backends.api import Cluster, Engine, LogBatch, LogLine, LogOptions
 from backends.errors import NotFound, Unreachable
 from backends.model import Key, Kind, Node, Snapshot, Task
 from tests.unit.actions.support import by_id
-from tui.details.errors import LastWords
-from tui.logs.last_words import last_words
+from tui.details.errors import LastLogLines
+from tui.logs.last_lines import fetch_last_lines
 
 TASK = Task(id="t", service_id="s", node_id="w", slot=1, state="failed", container_id="c")
 
@@ -50,36 +50,36 @@ class Swarm:
 @pytest.mark.parametrize(
     ("state", "managers", "own", "words", "asked"),
     [
-        ("ready", ['{"level":"fatal","msg":"no db"}'], [], LastWords(("FATAL no db",)), [Kind.TASK]),
-        ("ready", [], ["only here"], LastWords(("only here",)), [Kind.TASK, Kind.CONTAINER]),
+        ("ready", ['{"level":"fatal","msg":"no db"}'], [], LastLogLines(("FATAL no db",)), [Kind.TASK]),
+        ("ready", [], ["only here"], LastLogLines(("only here",)), [Kind.TASK, Kind.CONTAINER]),
         # a manager waits in silence for a node that it has lost
-        ("down", ["never asked"], ["only here"], LastWords(("only here",)), [Kind.CONTAINER]),
+        ("down", ["never asked"], ["only here"], LastLogLines(("only here",)), [Kind.CONTAINER]),
         (
             "ready",
             [],
             NotFound("No such container.", status=404),
-            LastWords(problem="its container was removed from worker-1, and its log with it"),
+            LastLogLines(problem="its container was removed from worker-1, and its log with it"),
             [Kind.TASK, Kind.CONTAINER],
         ),
         (
             "down",
             [],
             Unreachable("no route to host"),
-            LastWords(problem="its log cannot be read: no route to host"),
+            LastLogLines(problem="its log cannot be read: no route to host"),
             [Kind.CONTAINER],
         ),
-        ("ready", [], [], LastWords(), [Kind.TASK, Kind.CONTAINER]),
+        ("ready", [], [], LastLogLines(), [Kind.TASK, Kind.CONTAINER]),
     ],
 )
 async def test_the_end_of_a_log_is_read_where_it_is(
-    state: str, managers: list[str], own: list[str] | Exception, words: LastWords, asked: list[Kind]
+    state: str, managers: list[str], own: list[str] | Exception, words: LastLogLines, asked: list[Kind]
 ) -> None:
     swarm = Swarm(state, managers, own)
-    assert await last_words(cast(Cluster, swarm), TASK) == words
+    assert await fetch_last_lines(cast(Cluster, swarm), TASK) == words
     assert swarm.asked == asked
 
 
 async def test_only_the_last_lines_are_kept() -> None:
     swarm = Swarm("ready", [str(number) for number in range(100)], [])
-    found = await last_words(cast(Cluster, swarm), msgspec.structs.replace(TASK))
+    found = await fetch_last_lines(cast(Cluster, swarm), msgspec.structs.replace(TASK))
     assert found.lines == tuple(str(number) for number in range(80, 100))

@@ -110,7 +110,7 @@ def fail(server: FakeServer, box: Obj) -> str:
     box["State"].update(Running=False, Status="exited", ExitCode=1, FinishedAt=server.world.stamp())
     log = Log(box)
     last = log.line(log.count(server.world.now()) - 1)
-    assert not last.whole
+    assert not last.terminated
     return last.text
 
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from backends.api import LogLine
 from tui.logs.fields import readable
-from tui.logs.render import LogLook, rows
+from tui.logs.render import LogDisplayOptions, rows
 from tui.logs.search import search
 from tui.text.fit import width
 from tui.text.span import plain
@@ -41,9 +41,9 @@ def test_structured_lines_are_shown_as_level_message_and_fields() -> None:
 )
 def test_any_other_line_stays_as_it_is(line: str) -> None:
     assert readable(line) is None
-    assert "".join(plain(row) for row in rows(LogLine(None, "stdout", line), LogLook(times=False), 9999)).startswith(
-        line[:9000]
-    )
+    assert "".join(
+        plain(row) for row in rows(LogLine(None, "stdout", line), LogDisplayOptions(times=False), 9999)
+    ).startswith(line[:9000])
 
 
 @pytest.mark.parametrize(
@@ -68,12 +68,12 @@ def test_any_other_line_stays_as_it_is(line: str) -> None:
     ids=lambda value: value[:20],
 )
 def test_a_readable_line_drops_no_field_and_rounds_no_number(line: str, shown: str) -> None:
-    (row,) = rows(LogLine(None, "stdout", line), LogLook(times=False), 9999)
+    (row,) = rows(LogLine(None, "stdout", line), LogDisplayOptions(times=False), 9999)
     assert plain(row) == shown
 
 
 def test_lines_are_shown_raw_where_that_is_wanted() -> None:
-    (row,) = rows(LogLine(None, "stdout", FINE), LogLook(times=False, raw=True), 200)
+    (row,) = rows(LogLine(None, "stdout", FINE), LogDisplayOptions(times=False, raw=True), 200)
     assert plain(row) == FINE
 
 
@@ -97,12 +97,12 @@ def test_lines_are_shown_raw_where_that_is_wanted() -> None:
 )
 def test_a_search_knows_fields_and_text(typed: str, found: set[str]) -> None:
     looked = search(typed)
-    assert {line for line in (ORDER, FINE, LOGFMT, PLAIN) if looked.finds(line)} == found
+    assert {line for line in (ORDER, FINE, LOGFMT, PLAIN) if looked.matches(line)} == found
 
 
 def test_while_it_is_typed_a_value_is_the_beginning_of_one() -> None:
-    assert search("status=50", typing=True).finds(ORDER)
-    assert not search("status=50").finds(ORDER)
+    assert search("status=50", typing=True).matches(ORDER)
+    assert not search("status=50").matches(ORDER)
 
 
 def test_a_comparison_with_no_number_says_so() -> None:
@@ -111,22 +111,22 @@ def test_a_comparison_with_no_number_says_so() -> None:
 
 def test_a_hit_is_marked_even_where_its_field_is_not_shown() -> None:
     (row,) = rows(
-        LogLine(None, "stdout", ORDER), LogLook(times=False), 200, search("level=error").pattern, current=True
+        LogLine(None, "stdout", ORDER), LogDisplayOptions(times=False), 200, search("level=error").pattern, current=True
     )
     assert [part for part, style in row if "reverse" in style] == ["ERROR"]
 
 
 @given(st.text(max_size=80) | st.dictionaries(st.text(max_size=5), st.text(max_size=9)).map(json.dumps), st.text())
 def test_no_line_and_no_search_breaks_the_view(line: str, typed: str) -> None:
-    look, found = LogLook(times=False), search(typed)
-    found.finds(line)
+    look, found = LogDisplayOptions(times=False), search(typed)
+    found.matches(line)
     laid = rows(LogLine(None, "stdout", line), look, 40, found.pattern, current=True)
     assert all(width(plain(row)) <= 40 for row in laid)
 
 
 def test_levels_of_other_languages_have_their_place() -> None:
     found = [
-        line for line in ("FINE", "CONFIG", "SEVERE", "pass") if search("level>=warn").finds(f"level={line} msg=x")
+        line for line in ("FINE", "CONFIG", "SEVERE", "pass") if search("level>=warn").matches(f"level={line} msg=x")
     ]
     assert found == ["SEVERE"]
     styles = {word: (readable(f"level={word} msg=x") or ())[0][1] for word in ("FINE", "CONFIG", "SEVERE", "pass")}

@@ -25,7 +25,7 @@ from backends.transport.base import transport_for
 from tests.unit.engine.test_framing import STAMP, chunked, frame
 from tui.logs.buffer import MAX_BYTES, LogBuffer
 from tui.logs.feed import LogFeed
-from tui.logs.last_words import MAX_LENGTH, last_words
+from tui.logs.last_lines import MAX_LENGTH, fetch_last_lines
 
 MIB = 1024 * 1024
 LAST = STAMP + b"the end\n"
@@ -122,7 +122,7 @@ async def test_the_last_lines_of_a_task_are_few_and_short() -> None:
         yield chunked(frame(1, STAMP + b"load 1%\rload 100%\n"))
 
     async with serving(body, 32 * MIB) as cluster:
-        words = await last_words(cluster, Task(id="t", service_id="s", state="failed"))
+        words = await fetch_last_lines(cluster, Task(id="t", service_id="s", state="failed"))
     assert words.lines == (*["x" * MAX_LENGTH + " [line cut; the log has more]"] * 19, "load 100%")
 
 

@@ -10,14 +10,14 @@ from backends.model import Key, Kind, Snapshot
 from tests.unit.actions.support import WORKER, by_id, swarm, task
 from tui.logs.buffer import LogBuffer, LogNote
 from tui.logs.outages import Outages
-from tui.logs.sources import followed, replicas
-from tui.screens.log_sources import LogSources
+from tui.logs.sources import log_keys, replicas
+from tui.screens.log_sources import LogSourcesDialog
 
 WEB = Key(Kind.SERVICE, "svc-web")
 
 
 def test_a_stack_is_the_logs_of_its_services_each_once() -> None:
-    assert followed(swarm(), [Key(Kind.STACK, "shop"), WEB, Key(Kind.STACK, "gone")]) == (WEB,)
+    assert log_keys(swarm(), [Key(Kind.STACK, "shop"), WEB, Key(Kind.STACK, "gone")]) == (WEB,)
 
 
 def test_replicas_stand_by_slot_with_their_newest_task() -> None:
@@ -45,7 +45,7 @@ def test_a_node_that_is_missing_in_many_logs_is_told_once() -> None:
     buffer.append(LogBatch((LogLine(10.0, "stdout", "x", "a", WORKER), LogLine(20.0, "stdout", "y", "b"))))
     # WHEN two feeds miss it, and lose their connections
     for feed in ("one", "two"):
-        outages.unread(WORKER, 10.0)
+        outages.mark_unreadable(WORKER, 10.0)
         outages.lost(feed, "gone")
     # THEN each is said once, the gap where it begins
     assert notes() == [
@@ -56,15 +56,15 @@ def test_a_node_that_is_missing_in_many_logs_is_told_once() -> None:
     ]
     # AND when all is back, the gap has an end, until its lines come after all
     for feed in ("one", "two"):
-        outages.read(WORKER)
+        outages.mark_readable(WORKER)
         outages.connected(feed)
     assert notes()[1].startswith("▲ worker-1: not read from ")
     assert notes()[-1] == "connected again"
-    outages.came([LogLine(15.0, "stdout", "late", "a", WORKER)])
+    outages.fill_gaps([LogLine(15.0, "stdout", "late", "a", WORKER)])
     assert notes()[1].endswith("; its lines were read later")
 
 
 def test_nothing_is_chosen_where_nothing_runs() -> None:
     # GIVEN the list of replicas of a service that has none: whoever chose "" would never see a line
     page = SimpleNamespace(replicas={}, chosen=frozenset[str]())
-    assert not LogSources(cast(Any, None), cast(Any, page)).press("space", " ")
+    assert not LogSourcesDialog(cast(Any, None), cast(Any, page)).press("space", " ")

@@ -18,7 +18,7 @@ from tui.logs.ansi import spans, strip
 from tui.logs.buffer import LogBuffer, LogNote
 from tui.logs.feed import LogFeed
 from tui.logs.fields import level
-from tui.logs.render import LogLook, rows, saved
+from tui.logs.render import LogDisplayOptions, format_for_file, rows
 from tui.logs.search import search
 from tui.logs.seen import SeenLines
 from tui.text.fit import width
@@ -40,7 +40,7 @@ def test_the_oldest_lines_go_and_indices_stay_true() -> None:
     for number in range(30):
         buffer.append(batch(f"line {number}"))
     # THEN about ten are kept, the newest among them, and each is found by its index in the whole log
-    assert 10 <= buffer.kept <= 12
+    assert 10 <= buffer.stored <= 12
     assert shown(buffer)[-1] == "line 29"
     assert buffer[buffer.position(25)].text == "line 25"
     assert buffer.position(3) == 0
@@ -60,7 +60,7 @@ def test_only_hits_shows_hits_and_marks_and_goes_on_with_new_lines() -> None:
     # GIVEN lines of which one is looked for
     buffer = LogBuffer()
     buffer.append(batch("order 1", "nothing", "\x1b[31mord\x1b[0mer 2"))
-    buffer.look_for("order")
+    buffer.set_search("order")
     buffer.mark("here")
     # WHEN only hits are shown and more arrive
     buffer.show(only_hits=True)
@@ -92,12 +92,12 @@ def test_a_broken_expression_is_taken_literally_and_says_so() -> None:
 def test_the_view_is_the_same_whether_the_search_came_before_or_after(parts: list[list[str]], only: bool) -> None:
     # GIVEN the same batches, searched first or last
     early, late = LogBuffer(20), LogBuffer(20)
-    early.look_for("hit")
+    early.set_search("hit")
     early.show(only_hits=only)
     for part in parts:
         early.append(batch(*part))
         late.append(batch(*part))
-    late.look_for("hit")
+    late.set_search("hit")
     late.show(only_hits=only)
     # THEN both show the same
     assert shown(early) == shown(late)
@@ -115,7 +115,7 @@ def test_a_past_arranged_piece_by_piece_is_the_past_arranged_at_once(
     # GIVEN lines of several replicas out of order, put in order now and then or only at the end
     often, once = LogBuffer(), LogBuffer()
     for buffer in (often, once):
-        buffer.look_for("[02468]")
+        buffer.set_search("[02468]")
         buffer.show(only_hits=only)
     number = 0
     for turn, part in enumerate(parts):
@@ -146,7 +146,7 @@ def test_colours_become_ours_and_every_other_sequence_goes() -> None:
 
 @given(st.text(alphabet=st.characters(codec="utf-8"), max_size=60), st.integers(12, 60), st.booleans())
 def test_no_row_is_wider_than_the_view(text: str, columns: int, wrap: bool) -> None:
-    look = LogLook(wrap=wrap, times=False)
+    look = LogDisplayOptions(wrap=wrap, times=False)
     line = LogLine(None, "stdout", text.replace("\n", " "), "a")
     laid = rows(line, look, columns)
     assert all(width(plain(row)) <= columns for row in laid)
@@ -159,20 +159,20 @@ def test_a_level_is_seen_behind_a_time() -> None:
 
 
 def test_a_mark_is_a_dashed_rule() -> None:
-    (row,) = rows(LogNote("skipped", "warn"), LogLook(), 40)
+    (row,) = rows(LogNote("skipped", "warn"), LogDisplayOptions(), 40)
     assert plain(row).startswith("╌")
     assert "skipped" in plain(row)
 
 
 def test_a_hit_is_shown_even_across_a_colour() -> None:
     line = LogLine(None, "stdout", "a \x1b[31mpo\x1b[0mol b", "s")
-    (row,) = rows(line, LogLook(times=False), 40, search("pool").pattern)
+    (row,) = rows(line, LogDisplayOptions(times=False), 40, search("pool").pattern)
     assert [text for text, style in row if "underline" in style] == ["po", "ol"]
 
 
 def test_a_saved_line_has_its_time_in_utc_and_no_escapes() -> None:
-    look = LogLook(sources={"t": ("api.1", "r1")}, local=time.gmtime)
-    assert saved(LogLine(0.25, "stdout", "\x1b[31mx\x1b[0m", "t"), look) == "1970-01-01T00:00:00.250Z api.1 x"
+    look = LogDisplayOptions(sources={"t": ("api.1", "r1")}, local=time.gmtime)
+    assert format_for_file(LogLine(0.25, "stdout", "\x1b[31mx\x1b[0m", "t"), look) == "1970-01-01T00:00:00.250Z api.1 x"
 
 
 async def test_the_past_of_a_log_is_no_rate() -> None:
@@ -314,7 +314,7 @@ def test_what_is_no_longer_remembered_has_come_as_well() -> None:
 def test_hits_follow_lines_that_find_their_place() -> None:
     # GIVEN a search while the past comes
     buffer = LogBuffer()
-    buffer.look_for("b")
+    buffer.set_search("b")
     buffer.append(timed("a", 1, 3), past=True)
     buffer.append(timed("b", 2), past=True)
     # WHEN it is put into order

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from backends.faults.view import View
-from backends.inside.answers import Balancer
+from backends.faults.view import NetworkState
+from backends.inside.responses import Balancer
 from backends.model import Network, Snapshot
-from backends.names.behind import CHANGING, FINE, UNKNOWN, UNLISTED, Behind
-from backends.names.known import Place
+from backends.names.expected import ExpectedAddresses
+from backends.names.targets import CHANGING, OK, UNKNOWN, UNLISTED, BackendSet
 
 _LISTED = Balancer(targets={"10.0.1.3": ("10.0.1.31",)}, marked=("10.0.1.3",))
 
@@ -16,17 +16,19 @@ _LISTED = Balancer(targets={"10.0.1.3": ("10.0.1.31",)}, marked=("10.0.1.3",))
 @pytest.mark.parametrize(
     ("balancer", "address", "pinged", "expected"),
     [
-        (_LISTED, "10.0.1.31", "ok", FINE),
+        (_LISTED, "10.0.1.31", "ok", OK),
         (_LISTED, "10.0.1.31", "silent", "silent"),
         (_LISTED, "10.0.1.31", "", UNKNOWN),
         (_LISTED, "10.0.1.32", "ok", UNLISTED),
         (_LISTED, "10.0.1.33", "silent", CHANGING),  # it is starting
-        (Balancer(balances=False), "10.0.1.32", "ok", FINE),  # no IPVS in the kernel, no list
+        (Balancer(balances=False), "10.0.1.32", "ok", OK),  # no IPVS in the kernel, no list
     ],
 )
 def test_a_target_is_well_where_it_is_listed_and_answers(
     balancer: Balancer, address: str, pinged: str, expected: str
 ) -> None:
-    place = Place(Network(id="front"), "10.0.1.3", {"10.0.1.31": "api.1", "10.0.1.32": "api.2"}, {"10.0.1.33": "api.3"})
-    found = Behind("10.0.1.3", "10.0.1.3", place, ("n1",), {("n1", address): pinged} if pinged else {})
-    assert found.state(View(Snapshot(), balancers={("n1", "front"): balancer}), "n1", address) == expected
+    place = ExpectedAddresses(
+        Network(id="front"), "10.0.1.3", {"10.0.1.31": "api.1", "10.0.1.32": "api.2"}, {"10.0.1.33": "api.3"}
+    )
+    found = BackendSet("10.0.1.3", "10.0.1.3", place, ("n1",), {("n1", address): pinged} if pinged else {})
+    assert found.state(NetworkState(Snapshot(), balancers={("n1", "front"): balancer}), "n1", address) == expected

@@ -17,9 +17,9 @@ from backends.errors import (
 from backends.model import Key, Kind, Link, LinkState, Node, Snapshot, Task
 from backends.ssh.questions import Question, QuestionKind
 from backends.ssh.report import LinkPhase, LinkReport, LoginStep, Reach
-from backends.ssh.target import Fact, Target
+from backends.ssh.target import Fact, SshTarget
 from tests.unit.actions.support import MANAGER, by_id, container, swarm
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 NOW = 1_700_000_000.0
 OLD = "SHA256:Vh7kT7uVb2eXcA9mZsR1yKdLh5gPjN0fWoI8q3BtE4s"
@@ -27,14 +27,14 @@ NEW = "SHA256:p3XdLw5nR8aVhY2kMqJ3xEeGpS7uDiB1fOo4CvT6bZc"
 KEY = "/home/me/.ssh/id_deploy"
 
 
-def target(host: str, **more: Any) -> Target:
+def target(host: str, **more: Any) -> SshTarget:
     """A login of ``deploy``, with who said what."""
     facts = (
         Fact("host", host, "the node's address"),
         Fact("user", "deploy", "~/.ssh/config, Host worker-*"),
         Fact("port", "22", "~/.ssh/config, Host worker-*"),
     )
-    return Target(host=host, user="deploy", keys=(KEY,), origin="~/.ssh/config, Host worker-*", facts=facts, **more)
+    return SshTarget(host=host, user="deploy", keys=(KEY,), origin="~/.ssh/config, Host worker-*", facts=facts, **more)
 
 
 CHANGED = HostKeyChanged(
@@ -126,14 +126,14 @@ def snapshot() -> Snapshot:
     )
 
 
-def moment(*questions: Question, state: Snapshot | None = None) -> Moment:
+def moment(*questions: Question, state: Snapshot | None = None) -> RenderContext:
     """The moment with how all nodes are reached, and questions that wait."""
-    return Moment(
+    return RenderContext(
         state or snapshot(),
         NOW,
-        reaching=True,
+        ssh_enabled=True,
         reach={name: standing[1] for name, standing in STANDING.items()},
-        waiting=tuple((question, 1) for question in questions),
+        ssh_prompts=tuple((question, 1) for question in questions),
     )
 
 

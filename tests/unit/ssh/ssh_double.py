@@ -13,7 +13,7 @@ from typing import Any
 import asyncssh
 
 from backends.ssh.questions import Question
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 
 
 @functools.cache
@@ -63,9 +63,9 @@ class SshHost:
     sessions: set[asyncio.Task[Any]] = field(default_factory=set)
     """Commands under way: asyncio alone would let go of them."""
 
-    def target(self, folder: Path, **changes: Any) -> Target:
+    def target(self, folder: Path, **changes: Any) -> SshTarget:
         """A target that leads here, its known_hosts in ``folder``."""
-        made = Target(
+        made = SshTarget(
             host="127.0.0.1",
             port=self.port,
             user="ops",
@@ -255,7 +255,7 @@ class Person:
         if not wait:
             self.go.set()
 
-    async def ask(self, question: Question) -> str | None:
+    async def fetch(self, question: Question) -> str | None:
         """The next answer; ``None`` when there are no more."""
         self.asked.append(question)
         try:

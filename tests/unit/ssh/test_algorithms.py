@@ -28,7 +28,7 @@ async def test_unusable_algorithms_connect_nowhere(tmp_path: Path, option: str, 
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, **{field: (name,)})) as link:
             with pytest.raises(Unreachable, match=f"{option} in the SSH configuration leaves no usable .*: {name}"):
-                await link.up()
+                await link.connect()
         assert not host.connections
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.ssh.blocks import Blocks
+from backends.ssh.blocks import HostBlocks
 from backends.ssh.config import SshConfig
 
 CONFIG = """\
@@ -82,11 +82,11 @@ async def test_three_hundred_nodes_are_one_question(tmp_path: Path) -> None:
     config = SshConfig(home=tmp_path, file=tmp_path / "config", program=counting(tmp_path))
     found = [await config.settings(f"node-{number}") for number in range(300)]
     assert count(tmp_path) == 1
-    assert [settings.one("hostname") for settings in found] == [f"node-{number}" for number in range(300)]
+    assert [settings.get("hostname") for settings in found] == [f"node-{number}" for number in range(300)]
     # WHEN the file is edited and read anew, THEN it is asked anew
     (tmp_path / "config").write_text("Host node-*\n  User other\n")
     config.forget()
-    assert (await config.settings("node-1")).one("user") == "other"
+    assert (await config.settings("node-1")).get("user") == "other"
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ async def test_three_hundred_nodes_are_one_question(tmp_path: Path) -> None:
 )
 def test_conditions_of_another_kind_are_not_guessed_at(tmp_path: Path, text: str) -> None:
     (tmp_path / "config").write_text(text)
-    assert Blocks(tmp_path, tmp_path / "config").signature("node-1") is None
+    assert HostBlocks(tmp_path, tmp_path / "config").signature("node-1") is None
 
 
 def test_included_files_count(tmp_path: Path) -> None:
@@ -104,7 +104,7 @@ def test_included_files_count(tmp_path: Path) -> None:
     (folder / "sub").mkdir()
     (folder / "sub" / "one").write_text("host node-1 !node-1\nmatch all\n")
     (folder / "sub" / "two").write_text("Host node-1\n")
-    blocks = Blocks(tmp_path, None)
+    blocks = HostBlocks(tmp_path, None)
     said = blocks.signature("node-1")
     assert said is None or said[:2] == (False, True)
 
@@ -114,4 +114,4 @@ def test_only_what_may_be_a_host_is_one_of_the_hosts(tmp_path: Path) -> None:
     text = "Host web db-1 *.example.com !gone\nHost unix/* vsock/*\nHost .host machine/.host\nHost web 192.0.2.7\n"
     (tmp_path / "config").write_text(text)
     # WHEN the hosts are asked for THEN they are those that one may connect to, each once
-    assert Blocks(tmp_path, tmp_path / "config").hosts() == ("web", "db-1", "192.0.2.7")
+    assert HostBlocks(tmp_path, tmp_path / "config").hosts() == ("web", "db-1", "192.0.2.7")

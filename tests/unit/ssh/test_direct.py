@@ -12,7 +12,7 @@ import pytest
 
 from backends.engine.client import SdkEngine
 from backends.engine.counter import Counter
-from backends.engine.threads import CREW
+from backends.engine.threads import THREAD_POOL
 from backends.errors import Disconnected, NotFound, TimedOut
 from backends.model import Key, Kind
 from tests.unit.engine.engine_double import EngineDouble, Exchange, engine_double
@@ -28,7 +28,7 @@ CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 @pytest.fixture
 async def pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Pair]:
     """An engine behind SSH, for which no thread can be had."""
-    monkeypatch.setattr(CREW, "run", None)
+    monkeypatch.setattr(THREAD_POOL, "run", None)
     async with engine_double() as double, ssh_host(Rules(open_door=True, sockets={SOCKET: double.socket_path})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
@@ -93,8 +93,8 @@ async def test_silence_counts_towards_the_limit_and_slowness_does_not(pair: Pair
     double.on("GET /late", late)
     assert engine._direct is not None
     with pytest.raises(TimedOut):
-        await engine._direct.get(engine._get("/never"), "it", 0.01, Counter())
-    assert (await engine._direct.get(engine._get("/late"), "it", 0.01, Slow())).body == b"late"
+        await engine._direct.get(engine._build_get("/never"), "it", 0.01, Counter())
+    assert (await engine._direct.get(engine._build_get("/late"), "it", 0.01, Slow())).body == b"late"
 
 
 async def test_events_come_and_their_end_is_a_loss(pair: Pair) -> None:

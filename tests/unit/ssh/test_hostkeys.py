@@ -12,8 +12,8 @@ import asyncssh
 import pytest
 
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
-from backends.ssh.hostkeys import HostKeyEntry, KnownHosts, _File, hashed, matches, remember
-from backends.ssh.target import Target
+from backends.ssh.hostkeys import HostKeyEntry, KnownHosts, _File, hash_name, matches, remember
+from backends.ssh.target import SshTarget
 from tests.unit.ssh.ssh_double import key, rsa_key
 
 MINE = key("mine").convert_to_public()
@@ -23,26 +23,26 @@ def line(made: asyncssh.SSHKey) -> str:
     return " ".join(made.export_public_key("openssh").decode().split()[:2])
 
 
-def target(folder: Path, **changes: object) -> Target:
-    made = Target(
+def target(folder: Path, **changes: object) -> SshTarget:
+    made = SshTarget(
         host="worker", user="ops", known_hosts=(str(folder / "kh"),), system_known_hosts=(str(folder / "system"),)
     )
     return replace(made, **changes)  # type: ignore[arg-type]
 
 
-def verdict(where: Target, shown: asyncssh.SSHKey = MINE) -> HostKeyRefused | None:
+def verdict(where: SshTarget, shown: asyncssh.SSHKey = MINE) -> HostKeyRefused | None:
     known = KnownHosts()
     trust = known.trust(where)
     if shown in trust.keys and shown not in trust.revoked:
         return None
-    return known.refusal(where, trust, shown)
+    return known.rejection_error(where, trust, shown)
 
 
 @pytest.mark.parametrize(
     "names",
     [
         *("worker", "WORKER", "other,worker", "work*", "w?rker", "*,!other", "[worker]:2222,worker"),
-        pytest.param(hashed("worker"), id="hashed"),
+        pytest.param(hash_name("worker"), id="hashed"),
     ],
 )
 def test_a_line_that_speaks_of_the_host(tmp_path: Path, names: str) -> None:
@@ -54,7 +54,7 @@ def test_a_line_that_speaks_of_the_host(tmp_path: Path, names: str) -> None:
     "names",
     [
         *("work", "*,!worker", "[worker]:2222", "|1|broken", "|2|a|b", "w.rker"),
-        pytest.param(hashed("other"), id="hashed, of another"),
+        pytest.param(hash_name("other"), id="hashed, of another"),
     ],
 )
 def test_a_line_that_does_not(tmp_path: Path, names: str) -> None:
@@ -165,7 +165,7 @@ AS_WRITTEN = {
 @pytest.mark.parametrize("names", ["worker", "|"])
 def test_a_line_counts_however_it_was_written(tmp_path: Path, how: str, names: str) -> None:
     write, file = AS_WRITTEN[how], tmp_path / "kh"
-    names = hashed("worker") if names == "|" else names
+    names = hash_name("worker") if names == "|" else names
     file.write_bytes(write(f"{names} {line(MINE)}\n"))
     assert verdict(target(tmp_path)) is None
     file.write_bytes(write(f"{names} {line(key('old'))}\n"))
@@ -283,6 +283,6 @@ def test_addresses_are_names_as_well(names: str) -> None:
 
 
 def test_a_host_is_matched_with_the_lines_that_may_concern_it_in_their_order() -> None:
-    names = ["other", "work*", hashed("worker"), hashed("other"), "a,WORKER,worker", "|1|damaged"]
+    names = ["other", "work*", hash_name("worker"), hash_name("other"), "a,WORKER,worker", "|1|damaged"]
     file = _File(HostKeyEntry("file", line, "", name, "") for line, name in enumerate(names))
     assert [entry.line for entry in file.candidates("Worker")] == [1, 2, 4, 5]

@@ -18,18 +18,18 @@ import pytest
 from backends.errors import AuthRefused
 from backends.ssh import problems
 from backends.ssh.keys import public_line
-from backends.ssh.offers import Record
-from backends.ssh.pool import Pool
+from backends.ssh.offers import LoginRecord
+from backends.ssh.pool import SshPool
 from backends.ssh.questions import QuestionKind
 from backends.ssh.report import LinkPhase
-from backends.ssh.target import Target
+from backends.ssh.target import SshTarget
 from tests.unit.ssh import ssh_double
 from tests.unit.ssh.ssh_double import Person, Rules, key, rsa_key, ssh_host, until
 
 
 @contextlib.asynccontextmanager
-async def a_pool(person: Person | None = None) -> AsyncIterator[Pool]:
-    pool = Pool(person)
+async def a_pool(person: Person | None = None) -> AsyncIterator[SshPool]:
+    pool = SshPool(person)
     try:
         yield pool
     finally:
@@ -48,7 +48,7 @@ async def test_a_key_file_without_a_passphrase(tmp_path: Path) -> None:
     async with ssh_host(Rules(keys=[key("id")])) as host, a_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, keys=(key_file(tmp_path),))) as link:
-            await link.up()
+            await link.connect()
             assert link.report.login == f"key {tmp_path}/id"
             assert link.report.phase is LinkPhase.UP
             assert [step.name for step in link.report.steps] == ["connect", "host key", "login"]
@@ -69,7 +69,7 @@ async def test_a_passphrase_is_asked_once_for_a_key_however_many_nodes_want_it(t
             pool.lease(one.target(tmp_path, keys=keys)) as first,
             pool.lease(two.target(tmp_path, keys=keys)) as second,
         ):
-            both = asyncio.gather(first.up(), second.up())
+            both = asyncio.gather(first.connect(), second.connect())
             # WHEN both need it
             await until(lambda: first.report.phase is second.report.phase is LinkPhase.ASKING)
             # THEN there is one question, and no connection is kept waiting for its answer
@@ -91,7 +91,7 @@ async def test_a_passphrase_is_not_asked_for_a_key_that_the_server_does_not_take
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, keys=(key_file(tmp_path, passphrase="x"),))) as link:
             with pytest.raises(AuthRefused, match="after key"):
-                await link.up()
+                await link.connect()
         assert person.asked == []
 
 
@@ -100,7 +100,7 @@ async def test_a_wrong_passphrase_is_asked_again_without_troubling_the_server(tm
     async with ssh_host(Rules(keys=[key("id")])) as host, a_pool(person) as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, keys=(key_file(tmp_path, passphrase="right"),))) as link:
-            await link.up()
+            await link.connect()
     assert [bool(question.problem) for question in person.asked] == [False, True]
     assert person.asked[0].fingerprint.startswith("SHA256:")
 
@@ -113,7 +113,7 @@ async def test_a_declined_passphrase_refuses_until_it_is_allowed_again(tmp_path:
         async with pool.lease(target) as link:
             for _ in range(3):
                 with pytest.raises(AuthRefused) as caught:
-                    await link.up()
+                    await link.connect()
             # THEN it is said which key is locked, and what would unlock it without a person
             assert str(caught.value).endswith(f": the key for it, {tmp_path}/id, is locked.")
             assert caught.value.hint == (
@@ -122,7 +122,7 @@ async def test_a_declined_passphrase_refuses_until_it_is_allowed_again(tmp_path:
             assert len(person.asked) == 1
             # WHEN the person wants it tried again
             pool.allow(target)
-            await link.up()
+            await link.connect()
 
 
 async def test_a_password_is_kept_and_brings_the_node_back(tmp_path: Path) -> None:
@@ -130,7 +130,7 @@ async def test_a_password_is_kept_and_brings_the_node_back(tmp_path: Path) -> No
     async with ssh_host(Rules(passwords={"ops": "secret"})) as host, a_pool(person) as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
-            await link.up()
+            await link.connect()
             assert link.report.login == "password"
             host.hang_up()
             await until(lambda: link.report.phase is LinkPhase.UP and len(host.connections) == 1)
@@ -144,12 +144,12 @@ async def test_a_refused_login_is_never_tried_again_by_itself(tmp_path: Path) ->
         async with pool.lease(host.target(tmp_path)) as link:
             for _ in range(5):
                 with pytest.raises(AuthRefused, match="refuses the login of ops, after password"):
-                    await link.up()
+                    await link.connect()
             assert host.logins == ["password"]
             assert link.report.phase is LinkPhase.REFUSED
             # WHEN the person says so, it is asked anew: the wrong one was not kept
             pool.allow()
-            await link.up()
+            await link.connect()
             assert host.logins == ["password", "password"]
 
 
@@ -158,7 +158,7 @@ async def test_a_declined_password(tmp_path: Path) -> None:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             with pytest.raises(AuthRefused) as caught:
-                await link.up()
+                await link.connect()
     assert host.logins == []
     assert "password" in caught.value.hint
 
@@ -168,7 +168,7 @@ async def test_without_anybody_to_ask_it_is_refused_at_once(tmp_path: Path) -> N
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             with pytest.raises(AuthRefused):
-                await link.up()
+                await link.connect()
 
 
 async def test_prompts_of_the_server_are_answered_one_by_one(tmp_path: Path) -> None:
@@ -177,7 +177,7 @@ async def test_prompts_of_the_server_are_answered_one_by_one(tmp_path: Path) -> 
     async with ssh_host(rules) as host, a_pool(person) as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
-            await link.up()
+            await link.connect()
     assert [(q.kind, q.prompt, q.echo) for q in person.asked] == [
         (QuestionKind.PASSWORD, "Password: ", False),
         (QuestionKind.PROMPT, "Code: ", True),
@@ -202,7 +202,7 @@ async def test_a_password_and_then_a_code(tmp_path: Path, monkeypatch: pytest.Mo
     async with ssh_host(rules) as host, a_pool(person) as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
-            await link.up()
+            await link.connect()
     # THEN both are asked for, and the code, though it is called a password, is not kept as one
     assert [(q.kind, q.prompt) for q in person.asked] == [
         (QuestionKind.PASSWORD, ""),
@@ -230,7 +230,7 @@ async def test_a_refused_password_is_not_asked_for_by_another_method(
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             with pytest.raises(AuthRefused):
-                await link.up()
+                await link.connect()
     assert host.logins == ["password"]
     assert len(person.asked) == 1
 
@@ -242,7 +242,7 @@ async def test_a_wrong_password_is_not_sent_again_by_another_method(tmp_path: Pa
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             with pytest.raises(AuthRefused):
-                await link.up()
+                await link.connect()
     assert host.logins == ["prompt"]
     assert len(person.asked) == 1
 
@@ -264,7 +264,7 @@ async def test_a_server_that_only_says_it_would_prompt_is_not_tried_again(
         # WHEN it refuses the key
         async with pool.lease(host.target(tmp_path, keys=(key_file(tmp_path, "other"),))) as link:
             with pytest.raises(AuthRefused, match="after key"):
-                await link.up()
+                await link.connect()
     # THEN that was one more try, not as many as it lets
     assert tries == ["ops"]
 
@@ -274,7 +274,7 @@ async def test_a_question_that_nobody_waits_for_any_more_is_withdrawn(tmp_path: 
     async with ssh_host(Rules(passwords={"ops": "secret"})) as host, a_pool(person) as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
-            wanting = asyncio.create_task(link.up())
+            wanting = asyncio.create_task(link.connect())
             await until(lambda: bool(pool.answers.waiting))
             wanting.cancel()
         await until(lambda: len(person.withdrawn) == 1)
@@ -287,12 +287,12 @@ async def test_after_a_withdrawn_question_the_next_is_asked_anew(tmp_path: Path)
         host.known(tmp_path)
         for _ in range(2):
             async with pool.lease(host.target(tmp_path)) as link:
-                wanting = asyncio.create_task(link.up())
+                wanting = asyncio.create_task(link.connect())
                 await until(lambda: bool(pool.answers.waiting))
                 wanting.cancel()
         person.go.set()
         async with pool.lease(host.target(tmp_path)) as link:
-            await link.up()
+            await link.connect()
     assert (len(person.asked), len(person.withdrawn)) == (3, 2)
 
 
@@ -302,7 +302,7 @@ async def test_a_batch_login_asks_nothing(tmp_path: Path) -> None:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, batch=True)) as link:
             with pytest.raises(AuthRefused):
-                await link.up()
+                await link.connect()
     assert person.asked == []
 
 
@@ -313,7 +313,7 @@ async def test_a_certificate_gets_in_where_the_key_alone_does_not(tmp_path: Path
     async with ssh_host(Rules(authorities=[key("ca")])) as host, a_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, keys=(path,))) as link:
-            await link.up()
+            await link.connect()
             assert link.report.login == "certificate"
 
 
@@ -325,7 +325,7 @@ async def test_answers_are_not_logged(tmp_path: Path, caplog: pytest.LogCaptureF
         async with ssh_host(Rules(passwords={"ops": "s3cret-word"})) as host, a_pool(Person("s3cret-word")) as pool:
             host.known(tmp_path)
             async with pool.lease(host.target(tmp_path)) as link:
-                await link.up()
+                await link.connect()
                 assert "s3cret-word" not in repr((pool.answers, link.report, link.target))
     finally:
         asyncssh.set_debug_level(1)
@@ -363,17 +363,19 @@ async def test_the_agents_key_comes_before_a_passphrase(tmp_path: Path, agent: s
     async with ssh_host(Rules(keys=[key("id")])) as host, a_pool(person) as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, agent=agent, keys=(encrypted,))) as link:
-            await link.up()
+            await link.connect()
             assert link.report.login == "agent key"
     assert person.asked == []
 
 
 def test_a_server_that_ends_the_login_after_a_few_tries_has_not_seen_all_keys() -> None:
     # GIVEN an agent with more keys than a server takes tries
-    login = SimpleNamespace(record=Record(tried=["50 keys of the agent", "key ~/.ssh/id"]), offered={"publickey": None})
+    login = SimpleNamespace(
+        record=LoginRecord(tried=["50 keys of the agent", "key ~/.ssh/id"]), offered={"publickey": None}
+    )
     # WHEN it hangs up because of that
     error: asyncssh.Error = asyncssh.ProtocolError("Too many authentication failures")
-    refusal = problems.explain(Target(host="worker-1", user="ops"), error, login, 5.0)  # type: ignore[arg-type]
+    refusal = problems.explain(SshTarget(host="worker-1", user="ops"), error, login, 5.0)  # type: ignore[arg-type]
     # THEN it is a refused login, and it is not said that the last of them was refused, but what would help
     assert isinstance(refusal, AuthRefused)
     assert "it takes no more tries, and what is offered is 50 keys of the agent, key ~/.ssh/id" in str(refusal)
@@ -394,7 +396,7 @@ async def test_a_key_that_others_may_read_is_refused_as_by_ssh_until_its_mode_is
         target = host.target(tmp_path, keys=(path,))
         async with pool.lease(target) as link:
             with pytest.raises(AuthRefused) as caught:
-                await link.up()
+                await link.connect()
             # THEN whoever is asked for the password instead reads why, and so does who declines
             wanted = f"The key {path} is not used, as others may get at it (mode 0644): chmod 600 {path}."
             assert [(question.kind, question.problem) for question in person.asked] == [(QuestionKind.PASSWORD, wanted)]
@@ -403,7 +405,7 @@ async def test_a_key_that_others_may_read_is_refused_as_by_ssh_until_its_mode_is
             # AND once it is mended it lets us in, without a new start
             os.chmod(path, 0o600)
             pool.allow(target)
-            await link.up()
+            await link.connect()
             assert link.report.login == f"key {path}"
 
 
@@ -413,7 +415,7 @@ async def test_a_key_that_is_there_and_cannot_be_read_is_said(tmp_path: Path) ->
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, keys=(f"{tmp_path}/id", f"{tmp_path}/none"))) as link:
             with pytest.raises(AuthRefused) as caught:
-                await link.up()
+                await link.connect()
     assert f"The key {tmp_path}/id cannot be read: " in caught.value.hint
     assert "none" not in caught.value.hint
 
@@ -425,7 +427,7 @@ async def test_an_exposed_key_that_the_agent_has_is_the_agents(tmp_path: Path, a
     async with ssh_host(Rules(keys=[key("id")])) as host, a_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, agent=agent, keys=(path,), keys_only=True)) as link:
-            await link.up()
+            await link.connect()
             assert link.report.login == "agent key"
 
 
@@ -435,7 +437,7 @@ async def test_identities_only_leaves_the_agents_other_keys_alone(tmp_path: Path
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, agent=agent, keys_only=True)) as link:
             with pytest.raises(AuthRefused):
-                await link.up()
+                await link.connect()
 
 
 async def test_an_agent_that_is_not_there_is_said(tmp_path: Path) -> None:
@@ -443,7 +445,7 @@ async def test_an_agent_that_is_not_there_is_said(tmp_path: Path) -> None:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, agent=str(tmp_path / "nothing"))) as link:
             with pytest.raises(AuthRefused) as caught:
-                await link.up()
+                await link.connect()
     assert "agent" in caught.value.hint
 
 

@@ -11,8 +11,8 @@ from backends.ssh.target import NodeMapping
 from tests.unit.ssh import reach_world as world
 from tests.unit.test_config import settings_of_sample
 from tui.config import load
-from tui.config_nodes import ConfigRefused, NodeMappings, save_node
-from tui.details.machines.mapping import MappingForm, form_rows, story_rows
+from tui.config_nodes import ConfigWriteError, NodeMappings, save_node
+from tui.details.machines.mapping import MappingForm, form_rows, login_rows
 from tui.frame.line_edit import LineEdit
 from tui.frame.mapping import (
     FIELDS,
@@ -154,7 +154,7 @@ def test_a_broken_file_is_left_alone(tmp_path: Path, text: str) -> None:
     # GIVEN a file that is not what we write WHEN an entry is saved THEN that is refused in a sentence
     path = tmp_path / "config.toml"
     path.write_text(text)
-    with pytest.raises(ConfigRefused, match=r"\.$"):
+    with pytest.raises(ConfigWriteError, match=r"\.$"):
         save_node(path, "w", {"user": "u"})
     # AND the file is as it was
     assert path.read_text() == text
@@ -170,7 +170,7 @@ def test_an_entry_that_is_no_table_becomes_one(tmp_path: Path) -> None:
 def test_a_file_that_may_not_be_written_is_said(tmp_path: Path) -> None:
     # GIVEN a file where its folder should be
     (tmp_path / "file").write_text("")
-    with pytest.raises(ConfigRefused, match="cannot be"):
+    with pytest.raises(ConfigWriteError, match="cannot be"):
         save_node(tmp_path / "file" / "config.toml", "w", {"user": "u"})
 
 
@@ -210,6 +210,6 @@ def test_what_ssh_says_stands_behind_empty_fields() -> None:
 def test_the_story_tells_how_it_came_to_this() -> None:
     moment = world.moment()
     node = moment.snapshot.nodes["n10"]
-    text = joined(story_rows(node, moment.reach["n10"], moment.reach["n4"], "", moment, 90))
+    text = joined(login_rows(node, moment.reach["n10"], moment.reach["n4"], "", moment, 90))
     for part in ("Test of this draft", "engine forbidden", "Sources", "Attempts", "Host worker-*"):
         assert part in text

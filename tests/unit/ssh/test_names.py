@@ -6,8 +6,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from backends.ssh.names import Hop, hop, hops, is_host, is_user, reachable_address, written
-from backends.ssh.target import Target
+from backends.ssh.names import SshHop, format_address, is_host, is_user, parse_hop, parse_hops, reachable_address
+from backends.ssh.target import SshTarget
 
 
 @pytest.mark.parametrize("text", ["worker-1", "a.example.net", "10.0.0.1", "fd00::1", "fe80::1%eth0", "node_7", "7"])
@@ -80,28 +80,28 @@ def test_the_address_that_a_node_gives(said: str, usable: str) -> None:
 @pytest.mark.parametrize(
     ("text", "made"),
     [
-        ("gate", Hop("gate")),
-        ("ops@gate", Hop("gate", "ops")),
-        ("ops@gate:2222", Hop("gate", "ops", 2222)),
-        ("[fd00::1]:22", Hop("fd00::1", "", 22)),
-        ("ops@fd00::1", Hop("fd00::1", "ops")),
-        ("ssh://ops@gate:2222", Hop("gate", "ops", 2222)),
-        ("a@domain@gate", Hop("gate", "a@domain")),
+        ("gate", SshHop("gate")),
+        ("ops@gate", SshHop("gate", "ops")),
+        ("ops@gate:2222", SshHop("gate", "ops", 2222)),
+        ("[fd00::1]:22", SshHop("fd00::1", "", 22)),
+        ("ops@fd00::1", SshHop("fd00::1", "ops")),
+        ("ssh://ops@gate:2222", SshHop("gate", "ops", 2222)),
+        ("a@domain@gate", SshHop("gate", "a@domain")),
     ],
 )
-def test_a_hop(text: str, made: Hop) -> None:
-    assert hop(text) == made
+def test_a_hop(text: str, made: SshHop) -> None:
+    assert parse_hop(text) == made
 
 
 @pytest.mark.parametrize("text", ["", "-J", "ops@", "gate:x", "gate:99999", "a b", "ops@-x", "$(x)@gate", "[gate"])
 def test_what_is_no_hop(text: str) -> None:
     with pytest.raises(ValueError, match="is not"):
-        hop(text)
+        parse_hop(text)
 
 
 def test_a_chain_of_hops() -> None:
-    assert hops("a,ops@b:23") == (Hop("a"), Hop("b", "ops", 23))
-    assert hops("none") == hops("") == ()
+    assert parse_hops("a,ops@b:23") == (SshHop("a"), SshHop("b", "ops", 23))
+    assert parse_hops("none") == parse_hops("") == ()
 
 
 @pytest.mark.parametrize(
@@ -109,8 +109,8 @@ def test_a_chain_of_hops() -> None:
     [("a", 22, "u@a"), ("a", 23, "u@a:23"), ("fd00::1", 22, "u@fd00::1"), ("fd00::1", 23, "u@[fd00::1]:23")],
 )
 def test_a_login_as_it_is_written_reads_back(host: str, port: int, text: str) -> None:
-    assert written(host, port, "u") == text
-    assert hop(text) == Hop(host, "u", 0 if port == 22 else port)
+    assert format_address(host, port, "u") == text
+    assert parse_hop(text) == SshHop(host, "u", 0 if port == 22 else port)
 
 
 @pytest.mark.parametrize(
@@ -123,5 +123,5 @@ def test_a_login_as_it_is_written_reads_back(host: str, port: int, text: str) ->
     ],
 )
 def test_the_address_of_a_target_is_one_that_can_be_given_back(host: str, port: int, url: str) -> None:
-    assert Target(host=host, port=port, user="ops").url == url
+    assert SshTarget(host=host, port=port, user="ops").url == url
     assert urlsplit(url).hostname == host

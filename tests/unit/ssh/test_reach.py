@@ -12,24 +12,24 @@ from backends.ssh.questions import Question, QuestionKind
 from backends.ssh.report import LinkPhase
 from tests.unit.actions.support import MANAGER, WEB
 from tests.unit.ssh import reach_world as world
-from tui.actions.entering import entrances
-from tui.details.asking import (
+from tui.actions.exec_targets import exec_targets
+from tui.details.machines.reach import logins_waiting, question_of, reached_line, reached_text
+from tui.details.node import node_detail
+from tui.details.picker import equivalent_command_rows, picker_rows
+from tui.details.ssh_prompts import (
     changed_key_rows,
     known_key_rows,
     question_title,
     secret_rows,
     unknown_key_rows,
 )
-from tui.details.machines.reach import logins_waiting, question_of, reached_line, reached_words
-from tui.details.node import node_detail
-from tui.details.picker import equal_line, picker_rows
 from tui.frame.header import header
 from tui.frame.line_edit import LineEdit
 from tui.frame.session import Session
 from tui.frame.tally import Tally
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.registry import TABLES
-from tui.tables.unasked import MOST, asked_note, unasked_rows
+from tui.tables.unconnected import MAX_ROWS, coverage_note, unconnected_rows
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 
@@ -72,10 +72,10 @@ def test_a_list_says_in_a_word_how_a_node_is_reached(node: str, said: str) -> No
 def test_scripts_are_told_in_the_same_words_with_what_a_detail_says(node: str, said: str) -> None:
     moment = world.moment(world.PASSPHRASE)
     found = moment.snapshot.nodes[node]
-    words = reached_words(found, moment)
+    words = reached_text(found, moment)
     assert words.startswith(said)
     assert words.startswith(plain(reached_line(found, moment)).partition(" ")[2])
-    assert reached_words(msgspec.structs.replace(found, id="nobody"), moment) == "through the managers"
+    assert reached_text(msgspec.structs.replace(found, id="nobody"), moment) == "through the managers"
 
 
 def test_a_node_that_a_person_tries_again_is_connecting() -> None:
@@ -118,7 +118,7 @@ def test_a_detail_says_that_a_clock_is_off_and_what_follows() -> None:
 def test_nodes_that_could_not_be_asked_are_rows_those_that_wait_first_with_their_keys() -> None:
     # GIVEN more of them than rows WHEN the list of containers says what is missing
     moment = world.moment(world.PASSPHRASE)
-    rows = [plain(row) for row in unasked_rows(moment, Place("containers"), Kind.CONTAINER, 100)]
+    rows = [plain(row) for row in unconnected_rows(moment, Location("containers"), Kind.CONTAINER, 100)]
     # THEN what waits for an answer comes first, then the worst, each with the key that helps at its end, and the
     # rest is counted
     assert rows[0].startswith("▲ worker-6  waits for a passphrase")
@@ -126,24 +126,24 @@ def test_nodes_that_could_not_be_asked_are_rows_those_that_wait_first_with_their
     assert rows[1].startswith("✗ worker-10")
     assert rows[1].endswith("t tries again")
     assert next(row for row in rows if row.startswith("✗ worker-4")).endswith("K shows the keys")
-    assert "more nodes" in rows[MOST - 1]
+    assert "more nodes" in rows[MAX_ROWS - 1]
     # AND also where a list of 11 lines has place for three only
-    few = [plain(row) for row in unasked_rows(moment, Place("containers"), Kind.CONTAINER, 76)]
+    few = [plain(row) for row in unconnected_rows(moment, Location("containers"), Kind.CONTAINER, 76)]
     assert [row.split()[1] for row in few[:2]] == ["worker-6", "worker-10"]
     assert "more nodes" in few[2]
-    assert asked_note(moment, Place("containers")) == f"on 4 of {len(moment.snapshot.nodes)} nodes"
+    assert coverage_note(moment, Location("containers")) == f"on 4 of {len(moment.snapshot.nodes)} nodes"
 
 
 def test_a_silent_node_is_dimmed_with_its_age_and_what_is_known_of_it() -> None:
     # GIVEN the list of one node that does not answer any more
-    moment, place = world.moment(), Place("containers", (Key(Kind.NODE, "n8"),))
-    (row,) = unasked_rows(moment, place, Kind.CONTAINER, 140)
+    moment, place = world.moment(), Location("containers", (Key(Kind.NODE, "n8"),))
+    (row,) = unconnected_rows(moment, place, Kind.CONTAINER, 140)
     # THEN the row says since when, and what is dimmed
     assert "no answer for 6 min. Its 1 container, as of" in plain(row)
     assert plain(row).endswith("t tries now")
     # AND its container is faint, without figures
     spec = TABLES["containers"]
-    found = spec.row(moment.snapshot, Place("containers"), Key(Kind.CONTAINER, "ctr-web-5"))  # type: ignore[misc]
+    found = spec.row(moment.snapshot, Location("containers"), Key(Kind.CONTAINER, "ctr-web-5"))  # type: ignore[misc]
     assert spec.style is not None
     assert spec.style(found, moment) == "faint"
     state = next(column for column in spec.columns if column.id == "state")
@@ -156,7 +156,7 @@ def test_a_silent_node_is_dimmed_with_its_age_and_what_is_known_of_it() -> None:
 def test_no_row_is_wider_than_the_list(cells: int) -> None:
     moment = world.moment(world.PASSPHRASE)
     for kind in (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK):
-        for row in unasked_rows(moment, Place("containers"), kind, cells):
+        for row in unconnected_rows(moment, Location("containers"), kind, cells):
             assert line_width(row) <= cells
 
 
@@ -262,7 +262,7 @@ def test_hostile_prompts_stay_text() -> None:
 
 def test_a_service_is_entered_on_every_node_that_may_be_reached() -> None:
     # GIVEN replicas here, on a live node, on one that is not connected yet and on a silent one
-    found = entrances(world.snapshot(), WEB, reaching=True)
+    found = exec_targets(world.snapshot(), WEB, can_connect=True)
     # THEN all but the silent one's may be entered: this engine's first, then the one that is connected
     assert not isinstance(found, str)
     assert [one.name for one in found] == ["web.1", "web.4", "web.2"]
@@ -271,23 +271,23 @@ def test_a_service_is_entered_on_every_node_that_may_be_reached() -> None:
 
 def test_without_ssh_only_this_engines_replicas_are_entered() -> None:
     state = replace(world.snapshot(), links={})
-    found = entrances(state, WEB, reaching=False)
+    found = exec_targets(state, WEB, can_connect=False)
     assert not isinstance(found, str)
     assert [one.name for one in found] == ["web.1"]
 
 
 def test_a_container_of_a_silent_node_says_why_not() -> None:
-    found = entrances(world.snapshot(), Key(Kind.CONTAINER, "ctr-web-5"), reaching=True)
+    found = exec_targets(world.snapshot(), Key(Kind.CONTAINER, "ctr-web-5"), can_connect=True)
     assert isinstance(found, str)
     assert "runs on worker-8, which is not reached: No answer" in found
 
 
 def test_the_picker_has_slot_node_and_state_and_the_line_by_hand() -> None:
     moment = world.moment()
-    found = entrances(moment.snapshot, WEB, reaching=True)
+    found = exec_targets(moment.snapshot, WEB, can_connect=True)
     assert not isinstance(found, str)
     text = joined(picker_rows(found, 1, moment, 90))
     assert "▌ 4" in text
     assert "● ssh deploy" in text
-    line = joined(equal_line(found[1], moment, 90))
+    line = joined(equivalent_command_rows(found[1], moment, 90))
     assert "ssh -t deploy@10.0.0.1 docker exec -it web.4.task-web-4" in line

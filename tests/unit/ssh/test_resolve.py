@@ -14,9 +14,9 @@ from backends.contexts import EndpointSpec
 from backends.errors import TimedOut, Unreachable
 from backends.ssh import config as ssh_config
 from backends.ssh.config import SshConfig, local_user
-from backends.ssh.pool import Pool
-from backends.ssh.resolve import Resolver
-from backends.ssh.target import NodeMapping, Target, mapping_of
+from backends.ssh.pool import SshPool
+from backends.ssh.resolve import TargetResolver
+from backends.ssh.target import NodeMapping, SshTarget, mapping_of
 from backends.transport.ssh import transport_of
 from tests.unit.ssh.ssh_double import until
 
@@ -33,10 +33,10 @@ def program(request: pytest.FixtureRequest) -> str:
 
 def resolver(
     folder: Path, program: str, text: str = "", mappings: dict[str, NodeMapping] | None = None, **environ: str
-) -> Resolver:
+) -> TargetResolver:
     file = folder / "config"
     file.write_text(text)
-    return Resolver(SshConfig(home=folder, file=file, program=program), mappings=mappings, environ=environ)
+    return TargetResolver(SshConfig(home=folder, file=file, program=program), mappings=mappings, environ=environ)
 
 
 async def test_nothing_said_is_the_host_name_then_the_address(tmp_path: Path, program: str) -> None:
@@ -53,16 +53,18 @@ async def test_nothing_said_is_the_host_name_then_the_address(tmp_path: Path, pr
 
 
 async def test_of_two_nodes_of_one_name_the_address_is_tried_first(tmp_path: Path, program: str) -> None:
-    made = await resolver(tmp_path, program).node("debian", "10.0.0.1", twin=True)
+    made = await resolver(tmp_path, program).node("debian", "10.0.0.1", duplicate_name=True)
     assert [target.host for target in made.targets] == ["10.0.0.1", "debian"]
-    assert "Another node is called debian too" in made.passed_over[0]
+    assert "Another node is called debian too" in made.skipped[0]
     # AND where the mapping names a host, that is it
     mapped = resolver(tmp_path, program, mappings={"n1": NodeMapping(host="gate")})
-    assert [t.host for t in (await mapped.node("debian", "10.0.0.1", node_id="n1", twin=True)).targets] == ["gate"]
+    assert [t.host for t in (await mapped.node("debian", "10.0.0.1", node_id="n1", duplicate_name=True)).targets] == [
+        "gate"
+    ]
 
 
 async def test_this_node_is_never_reached_over_ssh(tmp_path: Path, program: str) -> None:
-    assert (await resolver(tmp_path, program).node("worker-1", "10.0.0.1", here=True)).targets == ()
+    assert (await resolver(tmp_path, program).node("worker-1", "10.0.0.1", is_local=True)).targets == ()
 
 
 async def test_what_ssh_says_of_a_host(tmp_path: Path, program: str) -> None:
@@ -112,7 +114,7 @@ def test_a_mapping_is_found_by_id_name_and_pattern() -> None:
 async def test_an_address_that_means_the_node_itself_is_passed_over(tmp_path: Path, address: str) -> None:
     made = await resolver(tmp_path, "").node("manager", address)
     assert [t.host for t in made.targets] == ["manager"]
-    assert address in made.passed_over[0]
+    assert address in made.skipped[0]
     # but what its raft says may be better
     made = await resolver(tmp_path, "").node("manager", address, manager_address="10.0.0.9:2377")
     assert [t.host for t in made.targets] == ["manager", "10.0.0.9"]
@@ -122,7 +124,7 @@ async def test_an_address_that_means_the_node_itself_is_passed_over(tmp_path: Pa
 async def test_a_hostile_host_name_never_reaches_ssh(tmp_path: Path, program: str, name: str) -> None:
     made = await resolver(tmp_path, program).node(name, "10.0.0.1")
     assert [t.host for t in made.targets] == ["10.0.0.1"]
-    assert "is no host name" in made.passed_over[0]
+    assert "is no host name" in made.skipped[0]
     with pytest.raises(Unreachable, match="is no host name"):
         await resolver(tmp_path, program).node(name, "0.0.0.0")
     with pytest.raises(Unreachable, match="is no host name"):
@@ -162,7 +164,7 @@ async def test_an_option_that_cannot_be_understood_loses_one_way_only(tmp_path: 
     # THEN its address is tried, and it is said why the name is not
     found = await made.node("worker-1", "10.0.0.1")
     assert [target.host for target in found.targets] == ["10.0.0.1"]
-    assert "is not [user@]host[:port]" in found.passed_over[0]
+    assert "is not [user@]host[:port]" in found.skipped[0]
     # AND where there is no other way, that is the error
     with pytest.raises(Unreachable, match="jump"):
         await made.node("worker-1")
@@ -208,7 +210,7 @@ async def test_hops_in_a_circle(tmp_path: Path, program: str) -> None:
 
 
 async def test_through_the_manager_as_the_last_resort(tmp_path: Path, program: str) -> None:
-    via = Target(host="manager", user="root", jump=(Target(host="gate", user="guard"),))
+    via = SshTarget(host="manager", user="root", jump=(SshTarget(host="gate", user="guard"),))
     made = await resolver(tmp_path, program).node("worker-1", "10.0.0.1", via=via)
     assert [(t.host, t.via) for t in made.targets] == [
         ("worker-1", ""),
@@ -220,7 +222,7 @@ async def test_through_the_manager_as_the_last_resort(tmp_path: Path, program: s
 async def test_a_jump_host_too_is_tried_through_the_manager(tmp_path: Path, program: str) -> None:
     # GIVEN a laptop's configuration with a jump host, and a swarm that is reached over SSH
     text = "Host worker-1\n  ProxyJump gate,inner\nHost worker-2\n  ProxyJump root@manager\n"
-    via, made = Target(host="manager", user="root"), resolver(tmp_path, program, text)
+    via, made = SshTarget(host="manager", user="root"), resolver(tmp_path, program, text)
     # THEN the jump is tried from here first, then from the manager, and who says so is told
     found = await made.node("worker-1", via=via)
     assert [t.via for t in found.targets] == ["gate, inner", "manager, gate, inner"]
@@ -277,7 +279,7 @@ def gone(process: int) -> bool:
 
 
 async def test_a_configuration_that_hangs_is_given_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ssh_config, "_LIMIT", 0.2)
+    monkeypatch.setattr(ssh_config, "_TIMEOUT", 0.2)
     slow = tmp_path / "ssh"
     # GIVEN a Match exec that hangs, in a process of its own that has our pipes
     slow.write_text(f'#!/bin/sh\nsleep 60 &\necho $! > "{tmp_path}/started"\nwait\n')
@@ -312,16 +314,16 @@ async def test_ssh_is_asked_once_until_it_is_to_be_forgotten(tmp_path: Path) -> 
     ],
 )
 async def test_an_endpoint_of_docker(tmp_path: Path, program: str, url: str, login: str, path: str) -> None:
-    pool = Pool()
+    pool = SshPool()
     transport = transport_of(EndpointSpec(url, origin="--host"), pool, resolver(tmp_path, program))
     made = await transport._resolve()
-    assert (str(made.targets[0]), made.socket, made.chosen) == (login, path, True)
+    assert (str(made.targets[0]), made.socket, made.use_remote_context) == (login, path, True)
     assert transport.endpoint == url
     await pool.close()
 
 
 async def test_a_password_in_an_address_is_neither_used_nor_shown(tmp_path: Path) -> None:
-    pool = Pool()
+    pool = SshPool()
     transport = transport_of(EndpointSpec("ssh://ops:s3cret@worker"), pool, resolver(tmp_path, ""))
     assert "s3cret" not in transport.endpoint
     with pytest.raises(Unreachable, match="password") as caught:

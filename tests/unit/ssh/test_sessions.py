@@ -17,15 +17,15 @@ from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.fake import FakeServer
 from backends.model import EventSource, Kind, LinkState
-from backends.ssh.exchange import Exchange, use_of
-from backends.ssh.pool import Pool
+from backends.ssh.exchange import Exchange, classify_request
+from backends.ssh.pool import SshPool
 from backends.ssh.relay import Client, Relay
 from backends.ssh.resolve import Resolution
 from backends.ssh.sessions import Sessions, Use
 from backends.ssh.shell import open_shell
-from backends.state.feed import presence
-from backends.state.feed.asking import Asker
-from backends.state.feed.presence import Presence
+from backends.state.feed import watchdog
+from backends.state.feed.fetcher import Fetcher
+from backends.state.feed.watchdog import EngineWatchdog
 from backends.transport.ssh import SshTransport
 from tests.unit.cluster.scripted import HandClock, ScriptedEngine
 from tests.unit.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, until
@@ -52,14 +52,14 @@ from tests.unit.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, unti
     ],
 )
 def test_the_first_line_of_a_request_says_what_it_takes(line: bytes, use: Use | None) -> None:
-    assert use_of(line) is use
+    assert classify_request(line) is use
 
 
 async def test_what_lasts_leaves_one_place_to_questions() -> None:
     sessions = Sessions()
     sessions.limit = 3
     given_up: list[bool] = []
-    sessions.give_up.append(lambda: bool(given_up) or not given_up.append(True))  # type: ignore[func-returns-value]
+    sessions.drop_optional.append(lambda: bool(given_up) or not given_up.append(True))  # type: ignore[func-returns-value]
     # GIVEN a stream of events, which can be done without, and a shell
     events = await sessions.take(Use.SPARE)
     shell = await sessions.take(Use.LONG)
@@ -95,7 +95,7 @@ async def test_a_question_that_found_no_place_is_remembered() -> None:
     held = await sessions.take()
     assert not sessions.starved(before)
     waiting = asyncio.ensure_future(sessions.take())
-    await until(lambda: sessions.wanted)
+    await until(lambda: sessions.has_waiters)
     assert sessions.starved(before)
     waiting.cancel()
     await asyncio.gather(waiting, return_exceptions=True)
@@ -108,11 +108,11 @@ async def test_a_place_changes_its_use_where_that_leaves_one() -> None:
     sessions = Sessions()
     sessions.limit = 2
     first, second = await sessions.take(), await sessions.take()
-    assert first.turn(Use.LONG)
-    assert not second.turn(Use.LONG)
-    assert not second.turn(Use.SPARE)
-    assert first.turn(Use.SHORT)
-    assert second.turn(Use.SPARE)
+    assert first.set_use(Use.LONG)
+    assert not second.set_use(Use.LONG)
+    assert not second.set_use(Use.SPARE)
+    assert first.set_use(Use.SHORT)
+    assert second.set_use(Use.SPARE)
 
 
 async def test_an_engine_is_not_gone_where_the_ping_found_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -120,7 +120,7 @@ async def test_an_engine_is_not_gone_where_the_ping_found_no_room(monkeypatch: p
         """An engine whose ping does not come through."""
 
         no_room = True
-        crowded = ""
+        saturation_reason = ""
         received = 0
 
         @property
@@ -133,13 +133,13 @@ async def test_an_engine_is_not_gone_where_the_ping_found_no_room(monkeypatch: p
     engine = Narrow(HandClock())
     engine.fails["GET /_ping"] = Unreachable("No answer.")
     standing: Any = type("Standing", (), {"heard": lambda self: None, "last_heard": 0.0})()
-    asker: Asker = type("Asker", (), {"waited": 0.0})()
-    watched = Presence(engine, engine.clock, standing, asker, lambda: None)
+    asker: Fetcher = type("Asker", (), {"waited": 0.0})()
+    watched = EngineWatchdog(engine, engine.clock, standing, asker, lambda: None)
     # GIVEN a way that has no room for the question THEN that it stands is taken for an answer
-    assert await watched.answers(presence.PING_FIRST)
+    assert await watched.ping(watchdog.FIRST_PING_TIMEOUT)
     # AND where there was room, the engine is silent
     engine.no_room = False
-    assert not await watched.answers(presence.PING_FIRST)
+    assert not await watched.ping(watchdog.FIRST_PING_TIMEOUT)
 
 
 # -- all together -------------------------------------------------------------------------------------------
@@ -151,7 +151,7 @@ async def _holds(process: Any) -> None:
 
 
 @contextlib.asynccontextmanager
-async def narrow(folder: Path, sessions: int = 2) -> AsyncIterator[tuple[EngineCluster, SshHost, FakeServer, Pool]]:
+async def narrow(folder: Path, sessions: int = 2) -> AsyncIterator[tuple[EngineCluster, SshHost, FakeServer, SshPool]]:
     """An engine behind an sshd that forwards no sockets and allows few sessions."""
     async with contextlib.AsyncExitStack() as stack:
         server = await stack.enter_async_context(FakeServer("synthetic", count=3))
@@ -159,7 +159,7 @@ async def narrow(folder: Path, sessions: int = 2) -> AsyncIterator[tuple[EngineC
         rules = Rules(open_door=True, sessions=sessions, commands=commands)
         host = await stack.enter_async_context(ssh_host(rules))
         host.known(folder)
-        pool = Pool()
+        pool = SshPool()
         stack.push_async_callback(pool.close)
 
         async def resolve() -> Resolution:
@@ -192,7 +192,7 @@ async def test_a_shell_takes_the_place_of_the_events_and_the_node_stays(tmp_path
         # AND when the shell has ended events are heard again
         await shell.close()
         await until(lambda: not cluster.snapshot.link.problem)
-        server.world.tell_container(server.api.host, box, "exec_create: after")
+        server.world.emit_container(server.api.host, box, "exec_create: after")
         await until(lambda: any("after" in e.action for e in cluster.events.tail(50)))
         # AND all the time the node was there, and no event is thought to be missing
         end()
@@ -214,7 +214,7 @@ async def test_who_leaves_while_waiting_waits_no_more_and_leaves_nothing_behind(
             assert isinstance(engine, SdkEngine)
             _, writer = await asyncio.open_unix_connection(engine.socket_path)
             writer.write(b"GET /_ping HTTP/1.1\r\nHost: x\r\n\r\n")
-            await until(lambda: link.sessions.wanted)
+            await until(lambda: link.sessions.has_waiters)
             writer.close()
             # THEN it does not go on waiting, and the place is the next one's when it comes free
             server.faults.clear()
@@ -233,7 +233,7 @@ async def test_streams_that_are_just_ending_take_no_room_from_new_ones() -> None
     for client in clients:
         client.exchange, client.use = Exchange(), Use.SPARE
         client.slot = await sessions.take(Use.SPARE)
-        client.opened(MagicMock())
+        client.attach(MagicMock())
     with pytest.raises(Unreachable):
         await sessions.take(Use.SPARE)
     # WHEN who read them has left, and the server has not freed their sessions yet
@@ -242,7 +242,7 @@ async def test_streams_that_are_just_ending_take_no_room_from_new_ones() -> None
     # THEN a new stream has the place that is free, and the next one waits for theirs
     await sessions.take(Use.SPARE)
     waiting = asyncio.ensure_future(sessions.take(Use.SPARE))
-    await until(lambda: sessions.wanted)
+    await until(lambda: sessions.has_waiters)
     assert clients[0].slot is not None
     clients[0].slot.free()
     async with asyncio.timeout(60):
@@ -263,6 +263,6 @@ async def test_what_comes_before_there_is_a_channel_is_not_lost() -> None:
     client.data_received(b"GET /ver")
     client.data_received(b"sion")
     # WHEN it is there, THEN it gets the whole request
-    client.opened(channel)
+    client.attach(channel)
     channel.write.assert_called_once_with(b"GET /version")
     await relay.close()

@@ -14,7 +14,7 @@ import pytest
 from backends.api import ExecSession
 from backends.errors import Disconnected, Unreachable
 from backends.ssh import dial
-from backends.ssh.pool import Pool
+from backends.ssh.pool import SshPool
 from backends.ssh.shell import SshShell, open_shell, run_on
 from tests.unit.ssh.ssh_double import Rules, SshHost, says, ssh_host, until
 
@@ -43,10 +43,10 @@ async def talk(process: Any) -> None:
 
 
 @contextlib.asynccontextmanager
-async def shell_on(folder: Path, act: Any = talk, **options: Any) -> AsyncIterator[tuple[SshHost, Pool, SshShell]]:
+async def shell_on(folder: Path, act: Any = talk, **options: Any) -> AsyncIterator[tuple[SshHost, SshPool, SshShell]]:
     async with ssh_host(Rules(open_door=True, commands={"": act})) as host:
         host.known(folder)
-        pool = Pool()
+        pool = SshPool()
         shell = await open_shell(pool, host.target(folder), **options)
         try:
             yield host, pool, shell
@@ -156,7 +156,7 @@ async def test_a_machine_that_falls_silent_is_said_so_to_whoever_is_in_its_shell
     async with shell_on(tmp_path) as (_, _, shell):
         await read_until(shell, b"\n")
         with monkeypatch.context() as patched:
-            patched.setattr(dial, "silence", lambda _: dial.NOTICE + 1)
+            patched.setattr(dial, "seconds_since_received", lambda _: dial.DEAD_LINK_TIMEOUT + 1)
             async with asyncio.timeout(60):
                 while await shell.read():
                     pass
@@ -177,7 +177,7 @@ async def test_it_shares_the_connection_and_lets_it_go(tmp_path: Path) -> None:
 async def test_a_machine_that_gives_no_shell(tmp_path: Path) -> None:
     async with ssh_host(Rules(open_door=True, sessions=0, commands={"": says()})) as host:
         host.known(tmp_path)
-        pool = Pool()
+        pool = SshPool()
         with pytest.raises(Unreachable, match="gives ops no terminal"):
             await open_shell(pool, host.target(tmp_path))
         await until(lambda: not host.connections)

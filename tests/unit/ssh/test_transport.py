@@ -23,13 +23,13 @@ from backends.errors import (
     Unreachable,
 )
 from backends.ssh import channels
-from backends.ssh.pool import Pool, SshLink
+from backends.ssh.engine_access import facts_command
+from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.questions import YES
 from backends.ssh.report import LinkPhase
 from backends.ssh.resolve import Resolution
 from backends.ssh.shell import run
-from backends.ssh.target import Target
-from backends.ssh.way import facts_command
+from backends.ssh.target import SshTarget
 from backends.transport.base import transport_for
 from backends.transport.ssh import SshTransport
 from tests.unit.ssh.ssh_double import Person, Rules, SshHost, dial_stdio, key, says, ssh_host, until
@@ -69,17 +69,17 @@ async def engine(tmp_path: Path) -> AsyncIterator[str]:
 
 @contextlib.asynccontextmanager
 async def transported(
-    *targets: Target,
+    *targets: SshTarget,
     person: Person | None = None,
     sudo: bool | None = None,
     socket: str = "",
     chosen: bool = False,
     **options: Any,
 ) -> AsyncIterator[SshTransport]:
-    pool = Pool(person)
+    pool = SshPool(person)
 
     async def resolve() -> Resolution:
-        return Resolution(targets, sudo=sudo, socket=socket, chosen=chosen)
+        return Resolution(targets, sudo=sudo, socket=socket, use_remote_context=chosen)
 
     transport = SshTransport(resolve, pool, endpoint="ssh://worker", **options)
     try:
@@ -368,7 +368,7 @@ async def test_a_socket_that_was_named_is_the_only_one(tmp_path: Path) -> None:
 async def test_the_next_target_is_tried_where_the_first_is_not_there(tmp_path: Path, engine: str) -> None:
     async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
-        nowhere = Target(host="no-such-host.invalid", user="ops")
+        nowhere = SshTarget(host="no-such-host.invalid", user="ops")
         async with transported(nowhere, host.target(tmp_path)) as transport:
             await transport.open()
             assert transport.reach.link is not None
@@ -475,10 +475,10 @@ async def test_while_it_is_away_connections_end_at_once_and_open_says_why(tmp_pa
 
 
 async def a_link(stack: contextlib.AsyncExitStack, host: SshHost, folder: Path) -> SshLink:
-    pool = Pool()
+    pool = SshPool()
     stack.push_async_callback(pool.close)
     link = await stack.enter_async_context(pool.lease(host.target(folder)))
-    await link.up()
+    await link.connect()
     return link
 
 
@@ -504,7 +504,7 @@ async def test_sessions_beyond_the_servers_limit_wait_for_their_turn(tmp_path: P
 async def test_a_place_that_never_comes_free_is_given_up_in_words(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(channels, "CHANNEL_LIMIT", 0.5)
+    monkeypatch.setattr(channels, "CHANNEL_TIMEOUT", 0.5)
 
     async def act(process: Any) -> None:
         await asyncio.sleep(30)
@@ -560,7 +560,7 @@ async def test_how_it_stands_is_told_while_a_person_is_asked(tmp_path: Path, eng
         transported(host.target(tmp_path), person=person) as transport,
     ):
         phases: list[LinkPhase] = []
-        transport.told = lambda: phases.append(transport.reach.link.phase) if transport.reach.link else None
+        transport.on_change = lambda: phases.append(transport.reach.link.phase) if transport.reach.link else None
         # WHEN it is opened THEN each step is told of, the asking too
         await transport.open()
         assert LinkPhase.OPENING in phases
@@ -574,7 +574,7 @@ async def test_trying_again_takes_another_login_where_that_is_wanted_now(tmp_pat
     sudo = {"sudo -n docker system dial-stdio": dial_stdio(engine)}
     async with ssh_host(Rules(open_door=True, commands={**refused, **sudo})) as host:
         host.known(tmp_path)
-        pool = Pool()
+        pool = SshPool()
         allowed = False
 
         async def resolve() -> Resolution:

@@ -11,7 +11,7 @@ from backends.model.service import VirtualIP
 from backends.state import grouping
 from backends.state.findings import findings
 from backends.state.fold import listings
-from backends.state.fold.draft import FORGOTTEN
+from backends.state.fold.draft import TOMBSTONE_TTL
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import EngineEvents, Listing, Scope
 from backends.state.grouping import Grouping
@@ -20,7 +20,7 @@ from backends.state.grouping import Grouping
 def test_containers_that_are_long_gone_leave_nothing() -> None:
     known = replace(EMPTY, containers={"stays": Container(id="stays")}, killed={"stays": 0.0})
     events = [
-        Event(time=n * FORGOTTEN, type="container", action=action, id=f"c{n}")
+        Event(time=n * TOMBSTONE_TTL, type="container", action=action, id=f"c{n}")
         for n in range(1024)
         for action in ("oom", "destroy")
     ]
@@ -31,7 +31,7 @@ def test_containers_that_are_long_gone_leave_nothing() -> None:
 
 def test_tasks_go_some_time_after_their_service() -> None:
     tasks = Listing(Kind.TASK, [Task(id=id, service_id=id) for id in "ab"], 1.0, scope=Scope(services=frozenset("ab")))
-    for at, left in ((2.0, {"a", "b"}), (2.0 + FORGOTTEN, {"a"})):
+    for at, left in ((2.0, {"a", "b"}), (2.0 + TOMBSTONE_TTL, {"a"})):
         after = fold(EMPTY, [tasks, Listing(Kind.SERVICE, [Service(id="a")], at)]).snapshot
         assert set(after.tasks) == set(after.tasks_of) == left
 
@@ -57,7 +57,7 @@ def test_the_listing_of_one_node_is_folded_without_a_look_at_the_others(monkeypa
     for node in range(20):
         known = fold(known, [of(node, 3)]).snapshot
     looked: list[str] = []
-    monkeypatch.setattr(listings, "_speaks_for", lambda draft, listing, one: [looked.append(one.id)])
+    monkeypatch.setattr(listings, "_is_authoritative", lambda draft, listing, one: [looked.append(one.id)])
     monkeypatch.delattr(grouping, "compress")  # the pass over all
     assert len(fold(known, [of(7, 2)]).snapshot.containers) == 59
     assert looked == ["7.2"]

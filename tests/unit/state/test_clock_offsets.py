@@ -8,9 +8,9 @@ from msgspec.structs import replace
 
 from backends.api import Interest
 from backends.cluster import EngineCluster
-from backends.engine.answers import measured, offset
+from backends.engine.responses import clock_offset, measure_offset
 from backends.model import EMPTY, ClockOffset, Event, EventSource, Key, Kind, ManagerStatus, Node, Task
-from backends.state.event_times import better, stamped_by
+from backends.state.event_times import choose_offset, stamped_by
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import ClockMeasured, EngineEvents, Gap, Listing
 from backends.state.store import EventRing
@@ -40,51 +40,51 @@ def clock(ahead: float, error: float = 0.05, at: float = 0.0) -> ClockOffset:
 @given(asked=times, ahead=st.floats(-1e6, 1e6), there=spans, back=spans)
 def test_the_true_offset_is_within_the_error(asked: float, ahead: float, there: float, back: float) -> None:
     # GIVEN a clock that is ahead, and an answer that took as long as it liked on each way
-    found = measured(asked + there + ahead, asked, asked + there + back)
+    found = measure_offset(asked + there + ahead, asked, asked + there + back)
     # THEN the truth is no farther from what was measured than the error says
     assert abs(found.ahead - ahead) <= found.error + 1e-5
 
 
 @given(asked=times, ahead=st.floats(-1e6, 1e6), there=spans, back=spans)
 def test_whole_seconds_of_a_header_are_part_of_the_error(asked: float, ahead: float, there: float, back: float) -> None:
-    found = measured(float(int(asked + there + ahead)), asked, asked + there + back, grain=1.0)
+    found = measure_offset(float(int(asked + there + ahead)), asked, asked + there + back, resolution=1.0)
     assert abs(found.ahead - ahead) <= found.error + 1e-5
     assert found.error >= 0.5
 
 
 @given(asked=times, there=spans, back=spans)
 def test_a_clock_that_is_right_is_never_corrected(asked: float, there: float, back: float) -> None:
-    assert measured(asked + there, asked, asked + there + back).counted == 0.0
+    assert measure_offset(asked + there, asked, asked + there + back).significant == 0.0
 
 
 def test_an_answer_that_says_no_time_is_measured_by_its_header() -> None:
     # GIVEN an engine that says nothing of its time
-    found = offset(None, "Tue, 14 Nov 2023 22:14:20 GMT", 1_700_000_000.0, 1_700_000_000.2)
+    found = clock_offset(None, "Tue, 14 Nov 2023 22:14:20 GMT", 1_700_000_000.0, 1_700_000_000.2)
     # THEN what its answer was stamped with tells, as far as whole seconds can: 60.4 s, give or take 0.6
     assert found is not None
     assert (round(found.ahead, 3), round(found.error, 3)) == (60.4, 0.601)
     # AND without a sensible header nothing is said
-    assert offset(None, "", 1.0, 2.0) is None
-    assert offset(None, "yesterday", 1.0, 2.0) is None
+    assert clock_offset(None, "", 1.0, 2.0) is None
+    assert clock_offset(None, "yesterday", 1.0, 2.0) is None
 
 
 def test_a_measurement_stays_until_a_better_one_or_a_clock_that_was_set() -> None:
     known = clock(37.0, 0.05)
-    assert better(None, known) is known
+    assert choose_offset(None, known) is known
     # GIVEN one that fits and is about as good THEN the order of events stays as it is
-    assert better(known, clock(37.02, 0.04, 60.0)) is known
+    assert choose_offset(known, clock(37.02, 0.04, 60.0)) is known
     # GIVEN one that is far better THEN that counts
-    assert better(known, clock(37.03, 0.01, 60.0)).ahead == 37.03
+    assert choose_offset(known, clock(37.03, 0.01, 60.0)).ahead == 37.03
     # GIVEN one that cannot be true of the same clock, however rough THEN the clock was set
-    assert better(known, clock(0.0, 2.0, 60.0)).ahead == 0.0
+    assert choose_offset(known, clock(0.0, 2.0, 60.0)).ahead == 0.0
     # GIVEN a day in between THEN what a clock drifts by counts as well
-    assert better(known, clock(40.0, 0.2, 86_400.0)).ahead == 40.0
-    assert better(known, clock(40.0, 6.0, 86_400.0)) is known
+    assert choose_offset(known, clock(40.0, 0.2, 86_400.0)).ahead == 40.0
+    assert choose_offset(known, clock(40.0, 6.0, 86_400.0)) is known
 
 
 def test_an_offset_within_the_error_does_not_count() -> None:
-    assert clock(0.4, 0.5).counted == 0.0
-    assert clock(-0.4, 0.3).counted == -0.4
+    assert clock(0.4, 0.5).significant == 0.0
+    assert clock(-0.4, 0.3).significant == -0.4
 
 
 # -- whose clock ----------------------------------------------------------------------------------------

@@ -30,16 +30,16 @@ from backends.model import (
     Value,
     Volume,
 )
-from backends.state.fold.fold import Folded, fold
+from backends.state.fold.fold import FoldResult, fold
 from backends.state.fold.inputs import (
     Dirty,
     EngineEvents,
-    EngineTold,
+    EngineInfoReceived,
     Gap,
-    Inspected,
     LinkChanged,
     Listing,
-    ManagerTrouble,
+    ManagerProblem,
+    NetworkInspected,
     Scope,
     StreamMark,
 )
@@ -68,7 +68,7 @@ def known(*items: Value, kind: Kind = Kind.CONTAINER, at: float = 5.0) -> Snapsh
     return fold(EMPTY, [listing(kind, *items, at=at)]).snapshot
 
 
-def told(snapshot: Snapshot, *events: Event) -> Folded:
+def told(snapshot: Snapshot, *events: Event) -> FoldResult:
     return fold(snapshot, [EngineEvents(events)])
 
 
@@ -193,7 +193,7 @@ ON_NET = Container(
 def test_disconnect_removes_the_attachment_and_the_endpoint() -> None:
     ends = (Endpoint(container_id="c1", name="one"), Endpoint(container_id="", name="lb"))
     inspected = replace(NET, inspected=True, endpoints=ends)
-    base = fold(known(ON_NET), [Inspected(inspected, 5.0, N)]).snapshot
+    base = fold(known(ON_NET), [NetworkInspected(inspected, 5.0, N)]).snapshot
     folded = told(base, event("network", "disconnect", "n1", name="net", container="c1"))
     assert folded.snapshot.containers["c1"].networks == ()
     assert [e.name for e in folded.snapshot.networks["n1"].endpoints] == ["lb"]
@@ -201,7 +201,7 @@ def test_disconnect_removes_the_attachment_and_the_endpoint() -> None:
 
 
 def test_connect_asks_for_the_container_and_the_endpoints_on_screen() -> None:
-    base = fold(known(C1), [Inspected(Network(id="n1", name="net", inspected=True), 5.0, N)]).snapshot
+    base = fold(known(C1), [NetworkInspected(Network(id="n1", name="net", inspected=True), 5.0, N)]).snapshot
     folded = told(base, event("network", "connect", "n1", name="net", container="c1"))
     assert folded.dirty == {
         Dirty(Kind.CONTAINER, "id", "c1", N),
@@ -213,7 +213,7 @@ def test_connect_asks_for_the_container_and_the_endpoints_on_screen() -> None:
 def test_a_listing_keeps_the_endpoints_that_were_inspected() -> None:
     ends = (Endpoint(container_id="c", name="c"),)
     seen = Network(id="n1", scope="swarm", inspected=True, endpoints=ends)
-    base = fold(EMPTY, [Inspected(seen, 5.0, N)]).snapshot
+    base = fold(EMPTY, [NetworkInspected(seen, 5.0, N)]).snapshot
     kept = fold(base, [listing(Kind.NETWORK, NET, at=6.0)]).snapshot.networks["n1"]
     assert kept.name == "net"
     assert len(kept.endpoints) == 1
@@ -224,7 +224,7 @@ def test_endpoints_of_other_nodes_stay() -> None:
     two = Network(
         id="n1", scope="swarm", inspected=True, endpoints=(Endpoint(container_id="b", name="b", node_id="x"),)
     )
-    s = fold(EMPTY, [Inspected(one, 5.0, N), Inspected(two, 6.0, "x")]).snapshot
+    s = fold(EMPTY, [NetworkInspected(one, 5.0, N), NetworkInspected(two, 6.0, "x")]).snapshot
     assert [e.name for e in s.networks["n1"].endpoints] == ["a", "b"]
 
 
@@ -403,22 +403,22 @@ def test_an_empty_kind_counts_as_listed() -> None:
 
 def test_links_and_trouble_are_told() -> None:
     link = Link(endpoint="unix:///x", state=LinkState.LIVE)
-    folded = fold(EMPTY, [LinkChanged(link), LinkChanged(link, "n2"), ManagerTrouble("no leader")])
+    folded = fold(EMPTY, [LinkChanged(link), LinkChanged(link, "n2"), ManagerProblem("no leader")])
     assert (folded.snapshot.link, folded.snapshot.links["n2"]) == (link, link)
     assert folded.snapshot.manager_problem == "no leader"
     assert folded.changes == Changes(links=True)
 
 
 def test_a_clock_alone_is_no_news_of_an_engine() -> None:
-    base = fold(EMPTY, [EngineTold(EngineInfo(id="e", system_time=1.0), 1.0)]).snapshot
-    assert not fold(base, [EngineTold(EngineInfo(id="e", system_time=2.0), 2.0)]).changes
+    base = fold(EMPTY, [EngineInfoReceived(EngineInfo(id="e", system_time=1.0), 1.0)]).snapshot
+    assert not fold(base, [EngineInfoReceived(EngineInfo(id="e", system_time=2.0), 2.0)]).changes
 
 
 def test_leaving_the_swarm_forgets_what_was_its() -> None:
     member = EngineInfo(id="e", swarm=SwarmMembership(node_id=N, state="active"))
     listed = [listing(Kind.CONTAINER, C1), SERVICES, listing(Kind.NETWORK, NET), tasks(RUNNING, at=5.0)]
-    base = fold(EMPTY, [EngineTold(member, 1.0), *listed]).snapshot
-    folded = fold(base, [EngineTold(EngineInfo(id="e"), 6.0)])
+    base = fold(EMPTY, [EngineInfoReceived(member, 1.0), *listed]).snapshot
+    folded = fold(base, [EngineInfoReceived(EngineInfo(id="e"), 6.0)])
     s = folded.snapshot
     assert (s.services, s.tasks, s.networks, s.containers, s.tasks_of) == ({}, {}, {}, {}, {})
     assert Dirty(Kind.CONTAINER, "whole", "", "") in folded.dirty

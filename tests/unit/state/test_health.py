@@ -33,12 +33,12 @@ from backends.model import (
 )
 from backends.state.addresses import AddressUse
 from backends.state.constraints import parse_constraint, platform_fits, satisfies
+from backends.state.evaluation import services_health
 from backends.state.findings import findings
 from backends.state.fold.fold import fold
-from backends.state.fold.inputs import EngineTold, Listing, Scope
+from backends.state.fold.inputs import EngineInfoReceived, Listing, Scope
 from backends.state.health import container_health, network_health, node_health, quorum
-from backends.state.judged import services_health
-from backends.state.placement import placement, room, why_pending
+from backends.state.placement import capacity, placement, why_pending
 from backends.state.service_health import service_health, task_word
 from backends.state.severity import severity
 from tests.unit.state.test_relations import overlay, snapshot
@@ -311,7 +311,7 @@ def cluster(*things: Any, error: str = "", control: bool = True) -> Snapshot:
     info = EngineInfo(
         id="e", swarm=SwarmMembership(node_id="m1", state="active", control_available=control, error=error, managers=3)
     )
-    return fold(snapshot(*things), [EngineTold(info, 5.0)]).snapshot
+    return fold(snapshot(*things), [EngineInfoReceived(info, 5.0)]).snapshot
 
 
 def test_quorum_counts() -> None:
@@ -395,7 +395,7 @@ def test_why_pending_says_it_in_a_sentence() -> None:
     why = why_pending(s.services["s"], s)
     assert why is not None
     assert why.summary == "6 nodes lack label disk=ssd; worker-5 has it and is down"
-    assert why.says.startswith("no suitable node")
+    assert why.swarm_message.startswith("no suitable node")
     assert why.fitting == ()
     assert why.columns == ("up", "availability", "node.labels.disk==ssd")
     assert [r.command for r in why.remedies][:2] == ["", "docker node update --label-add disk=ssd w0"]
@@ -464,7 +464,7 @@ def test_a_task_keeps_what_it_reserved_until_it_has_ended() -> None:
     machine = node("a", generic=(("GPU", 1),))
     full = snapshot(wants, leaving, machine)
     assert placement(wants, full).summary == "a has 2 GiB free and has 0 GPU free"
-    assert room(wants, full).more == 0
+    assert capacity(wants, full).more == 0
     # AND one of its own on the way out: it has the room, and is no replica any more
     own = replace(leaving, service_id="s")
     assert placement(wants, snapshot(wants, own, machine)).summary == "a has 2 GiB free and has 0 GPU free"
@@ -519,8 +519,8 @@ def test_findings_come_worst_first() -> None:
     assert failing.suggestions == ("logs", "open", "rollback")
     assert failing.hint == "roll back to shop/worker:1.9"
     assert failing.error == "task: non-zero exit (126)"
-    assert "heartbeat failure" in found[1].sentence
-    assert found[2].sentence.startswith("0 of 1 replicas; no suitable node: ")
+    assert "heartbeat failure" in found[1].message
+    assert found[2].message.startswith("0 of 1 replicas; no suitable node: ")
 
 
 def test_a_lost_quorum_is_the_first_finding() -> None:
@@ -539,7 +539,7 @@ def test_a_swarm_of_which_nothing_could_be_read_is_not_well() -> None:
 def test_a_plain_engine_has_its_troubles_too() -> None:
     s = snapshot(Container(id="c", name="loop", node_id="node-1", state="restarting", exit_code=1))
     (finding,) = findings(s, NOW)
-    assert (finding.word, finding.sentence) == ("failing", "its engine restarts it again and again (exit 1)")
+    assert (finding.word, finding.message) == ("failing", "its engine restarts it again and again (exit 1)")
 
 
 def test_a_service_that_lacks_replicas_and_does_not_move_is_found() -> None:
@@ -550,7 +550,7 @@ def test_a_service_that_lacks_replicas_and_does_not_move_is_found() -> None:
     # WHEN nothing happens for minutes THEN it is not called a start any more
     (finding,) = findings(s, NOW + 180)
     assert (finding.check, finding.severity) == ("replicas", "warn")
-    assert finding.sentence == "1 of 2 replicas; the others do not start"
+    assert finding.message == "1 of 2 replicas; the others do not start"
 
 
 def test_a_certificate_that_ends_soon() -> None:
@@ -559,7 +559,7 @@ def test_a_certificate_that_ends_soon() -> None:
     from dataclasses import replace as with_
 
     (finding,) = findings(with_(s, swarm=Swarm(id="x", ca_expires=NOW + 86400 * 3)), NOW)
-    assert finding.sentence == "its root certificate ends in 3 d"
+    assert finding.message == "its root certificate ends in 3 d"
 
 
 def test_all_healthy_finds_nothing() -> None:

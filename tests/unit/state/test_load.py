@@ -10,7 +10,7 @@ from backends.state.findings import findings
 from backends.state.fold.inputs import EngineEvents
 from backends.state.load import load_of, replicas
 from backends.state.store import Store
-from tui.details.task import cause
+from tui.details.task import explain_failure
 
 SERVICE = "com.docker.swarm.service.id"
 
@@ -70,7 +70,7 @@ def test_a_node_is_told_with_all_that_runs_there() -> None:
 def test_what_lacks_room_needs_attention_once() -> None:
     snapshot = swarm()
     first = findings(snapshot, 5.0)
-    said = {one.name: one.sentence for one in first if one.check in ("disk", "load")}
+    said = {one.name: one.message for one in first if one.check in ("disk", "load")}
     assert said == {
         "web.1.x": "nears its memory limit of 110 B, where the kernel kills it",
         "n2": "its disk is nearly full: less than a tenth of 100 B is free for docker",
@@ -87,8 +87,8 @@ def test_what_the_kernel_killed_needs_attention_until_it_is_long_ago() -> None:
     store = Store(swarm())
     by = {SERVICE: "s"}
     store.apply([EngineEvents([Event(time=100.0, type="container", action="oom", id="a" * 64, attributes=by)])])
-    said = {one.name: one.sentence for one in findings(store.snapshot, 105.0)}
+    said = {one.name: one.message for one in findings(store.snapshot, 105.0)}
     assert "memory" in said["web"]
     task = Task(id="t3", service_id="s", state="failed", exit_code=137, updated=101.0)
-    assert cause(task, store.snapshot) == "The kernel killed it: it needed more memory than its limit."
-    assert "web" not in {one.name for one in findings(store.snapshot, 1000.0) if "memory" in one.sentence}
+    assert explain_failure(task, store.snapshot) == "The kernel killed it: it needed more memory than its limit."
+    assert "web" not in {one.name for one in findings(store.snapshot, 1000.0) if "memory" in one.message}

@@ -11,7 +11,7 @@ import pytest
 from backends.api import Interest
 from backends.model import EMPTY, Container, Key, Kind, Network, Service, Snapshot, Value, Volume
 from backends.state.feed.agenda import Agenda
-from backends.state.feed.asks import COUNTS, IN_FLOOD, MOST_IDS, REPAIR, TASKS, Ask, Share
+from backends.state.feed.queries import COUNTS, MAX_IDS, MAX_IDS_IN_FLOOD, REPAIR, TASKS, EngineQuery, PollRate
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Dirty, Listing, Scope
 
@@ -32,15 +32,15 @@ class Round:
     def know(self, kind: Kind, *values: Value) -> None:
         self.snapshot = fold(self.snapshot, [Listing(kind, values, self.now, N)]).snapshot
 
-    def run(self, seconds: float) -> list[tuple[float, Ask]]:
+    def run(self, seconds: float) -> list[tuple[float, EngineQuery]]:
         """Returns the questions asked until then."""
-        end, asked = self.now + seconds, list[tuple[float, Ask]]()
+        end, asked = self.now + seconds, list[tuple[float, EngineQuery]]()
         while True:
             soonest, asks = self.agenda.next(self.now, self.snapshot)
             for ask in asks:
                 asked.append((round(self.now, 2), ask))
-                self.agenda.asked(ask, self.now)
-                self.agenda.answered(ask, self.now, self.sizes.get(ask.kind, 100), 1)
+                self.agenda.on_sent(ask, self.now)
+                self.agenda.on_response(ask, self.now, self.sizes.get(ask.kind, 100), 1)
             if not asks:
                 if soonest is None or soonest > end:
                     self.now = end
@@ -48,14 +48,14 @@ class Round:
                 self.now = soonest
 
 
-def of(kind: Kind, asked: list[tuple[float, Ask]]) -> list[tuple[float, Scope | None]]:
+def of(kind: Kind, asked: list[tuple[float, EngineQuery]]) -> list[tuple[float, Scope | None]]:
     return [(at, ask.scope) for at, ask in asked if ask.kind is kind]
 
 
 def test_shares() -> None:
-    assert Share(100.0, 2.0, 30.0).interval(10) == 2.0
-    assert Share(100.0, 2.0, 30.0).interval(1000) == 10.0
-    assert Share(100.0, 2.0, 30.0).interval(10**9) == 30.0
+    assert PollRate(100.0, 2.0, 30.0).interval(10) == 2.0
+    assert PollRate(100.0, 2.0, 30.0).interval(1000) == 10.0
+    assert PollRate(100.0, 2.0, 30.0).interval(10**9) == 30.0
 
 
 def test_a_wanted_kind_is_listed_at_once_and_then_repaired() -> None:
@@ -172,12 +172,12 @@ def test_a_failure_is_asked_again_later_and_later() -> None:
     while len(times) < 5:
         soonest, asks = agenda.next(now, EMPTY)
         for ask in asks:
-            agenda.asked(ask, now)
+            agenda.on_sent(ask, now)
             if ask.kind is Kind.IMAGE:
                 times.append(now)
-                agenda.failed(ask, now)
+                agenda.on_failure(ask, now)
             else:
-                agenda.answered(ask, now, 1, 1)
+                agenda.on_response(ask, now, 1, 1)
         if not asks and soonest is not None:
             now = soonest
     gaps = [b - a for a, b in pairwise(times)]
@@ -230,11 +230,11 @@ def test_a_worker_is_asked_for_its_own_only() -> None:
 
 def test_without_a_leader_one_question_at_a_time_finds_out() -> None:
     round = Round(Kind.SERVICE, Kind.NODE, Kind.TASK, Kind.CONTAINER)
-    round.agenda.trouble = True
+    round.agenda.swarm_unavailable = True
     swarm = [ask.kind for _, ask in round.run(30) if ask.kind not in (Kind.CONTAINER, Kind.ENGINE)]
     assert set(swarm) == {Kind.SWARM}
     assert len(swarm) <= 7
-    round.agenda.trouble = False
+    round.agenda.swarm_unavailable = False
     round.agenda.recovered(round.now)
     assert {ask.kind for _, ask in round.run(1)} >= {Kind.SERVICE, Kind.NODE, Kind.TASK}
 
@@ -253,15 +253,15 @@ def test_endpoints_are_asked_for_one_network_at_a_time() -> None:
 def test_after_a_loss_all_that_was_listed_is_wanted() -> None:
     round = Round(Kind.CONTAINER, Kind.NODE)
     round.run(5)
-    round.agenda.lost()
+    round.agenda.on_disconnected()
     assert {ask.kind for _, ask in round.run(0.5)} >= {Kind.CONTAINER, Kind.NODE}
 
 
 def test_filters_are_in_the_engines_words() -> None:
-    assert Ask(Kind.CONTAINER).filters is None
-    assert Ask(Kind.CONTAINER, Scope(ids=frozenset({"b", "a"}))).filters == {"id": ["a", "b"]}
-    assert Ask(Kind.TASK, Scope(services=frozenset({"s"}))).filters == {"service": ["s"]}
-    assert Ask(Kind.VOLUME, Scope(ids=frozenset({Volume(name="v", node_id=N).id}))).filters == {"name": ["v"]}
+    assert EngineQuery(Kind.CONTAINER).filters is None
+    assert EngineQuery(Kind.CONTAINER, Scope(ids=frozenset({"b", "a"}))).filters == {"id": ["a", "b"]}
+    assert EngineQuery(Kind.TASK, Scope(services=frozenset({"s"}))).filters == {"service": ["s"]}
+    assert EngineQuery(Kind.VOLUME, Scope(ids=frozenset({Volume(name="v", node_id=N).id}))).filters == {"name": ["v"]}
 
 
 def test_every_kind_with_a_listing_has_a_pace() -> None:
@@ -273,21 +273,21 @@ def test_over_a_slow_way_one_question_is_open_at_a_time() -> None:
     agenda = Round(Kind.CONTAINER, Kind.NETWORK).agenda
     agenda.slow_until = 50.0
     _, (first,) = agenda.next(0.0, EMPTY)
-    agenda.asked(first, 0.0)
+    agenda.on_sent(first, 0.0)
     assert agenda.next(1.0, EMPTY) == (None, [])
     # WHEN it is answered after a while THEN the next is another one
-    agenda.answered(first, 0.0, 100, 1, took=10.0)
+    agenda.on_response(first, 0.0, 100, 1, took=10.0)
     _, (second,) = agenda.next(10.0, EMPTY)
     assert second.kind is not first.kind
     # and what took long has to wait, whatever calls for it
-    agenda.answered(second, 10.0, 100, 1)
+    agenda.on_response(second, 10.0, 100, 1)
     agenda.refresh(11.0)
     assert first not in agenda.next(29.0, EMPTY)[1]
 
 
 def test_in_a_flood_what_is_new_or_on_screen_comes_first_and_the_rest_after_it() -> None:
     round = Round()
-    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), kept=frozenset({"c499"})))
+    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c499"})))
     round.sizes[Kind.CONTAINER] = 13_000_000
     round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(500)))
     round.run(5)
@@ -296,7 +296,7 @@ def test_in_a_flood_what_is_new_or_on_screen_comes_first_and_the_rest_after_it()
         ids = [*(f"c{100 * turn + n}" for n in range(100)), f"new{turn}"]
         round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
         asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
-    assert [len(ids) for ids in asked] == [101, *[IN_FLOOD + 1] * 3, IN_FLOOD + 2]
+    assert [len(ids) for ids in asked] == [101, *[MAX_IDS_IN_FLOOD + 1] * 3, MAX_IDS_IN_FLOOD + 2]
     assert {"new4", "c499"} <= asked[-1]
     asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
     assert len(frozenset().union(*asked)) == 505
@@ -310,7 +310,7 @@ def test_in_a_flood_a_container_that_is_scrolled_to_is_asked_for_next() -> None:
     asked = []
     for turn in range(4):
         if turn == 3:
-            round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), kept=frozenset({"c190"})))
+            round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c190"})))
         ids = [f"c{100 * turn + n}" for n in range(100)]
         round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
         asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
@@ -324,7 +324,7 @@ def test_in_a_flood_of_service_updates_tasks_are_read_only_of_who_is_short_or_on
     round.know(Kind.SERVICE, *services)
     round.run(5)
 
-    def read(asked: list[tuple[float, Ask]]) -> set[str]:
+    def read(asked: list[tuple[float, EngineQuery]]) -> set[str]:
         return {id for _, scope in of(Kind.TASK, asked) if scope for id in scope.services}
 
     turns = []
@@ -381,7 +381,7 @@ def test_reports_that_nobody_asks_for_do_not_pile_up() -> None:
     round = Round(Kind.VOLUME)
     round.run(2)
     round.agenda.watch(Interest())
-    for n in range(MOST_IDS + 1):
+    for n in range(MAX_IDS + 1):
         round.agenda.mark([Dirty(Kind.VOLUME, "id", f"{n}"), Dirty(Kind.NETWORK, "endpoints", f"{n}")], EMPTY, 2.0)
     assert not round.agenda._kinds[Kind.VOLUME].dirty
     assert not round.agenda._endpoints.dirty
@@ -389,4 +389,4 @@ def test_reports_that_nobody_asks_for_do_not_pile_up() -> None:
     assert of(Kind.VOLUME, round.run(1)) == [(2.15, None)]
     other = Agenda(primary=False)
     other.mark([Dirty(Kind.TASK, "service", "s")], EMPTY, 0.0)
-    assert not other.tasks._asked_for
+    assert not other.tasks._dirty

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from backends.model import Event, RolloutConfig, Service, Snapshot, UpdateStatus
-from backends.rollouts.recent import LATELY, LATELY_BACK, is_recent, recent, turned_back
+from backends.rollouts.recent import RECENT_WINDOW, ROLLBACK_WINDOW, is_recent, recent, rollback_start
 from backends.rollouts.rollout import Phase, ReplicaStep, Rollout, rollout
 from backends.rollouts.timeline import IntervalKind, intervals, span
 from tests.unit.state.rollout_world import (
@@ -32,18 +32,18 @@ def stand(snapshot: Snapshot, now: float = NOW, rolled_at: float | None = None) 
 
 
 def steps(run: Rollout) -> list[ReplicaStep]:
-    return [lane.step for lane in run.lanes]
+    return [lane.step for lane in run.replicas]
 
 
 def test_a_rollout_midway_tells_each_replica() -> None:
     # GIVEN one replica replaced, one tried again, two of before
     run = stand(midway())
     # THEN each has its step, the first task of a replica that failed counts, and the ratio is told
-    assert (run.phase, run.done, run.wanted) == (Phase.UPDATING, 1, 4)
-    assert steps(run) == [ReplicaStep.DONE, ReplicaStep.AGAIN, ReplicaStep.WAITS, ReplicaStep.WAITS]
+    assert (run.phase, run.done, run.desired) == (Phase.UPDATING, 1, 4)
+    assert steps(run) == [ReplicaStep.DONE, ReplicaStep.RETRYING, ReplicaStep.WAITING, ReplicaStep.WAITING]
     assert (run.failures, run.allowed, run.action) == (1, 1, "rollback")
-    assert [t.error for t in run.lanes[1].tried] == [REJECTED]
-    assert run.lanes[1].attempts == 2
+    assert [t.error for t in run.replicas[1].failed_attempts] == [REJECTED]
+    assert run.replicas[1].attempts == 2
     assert run.convergence.failures == (REJECTED,)
     # AND the pace so far says how long the rest takes
     assert run.eta(NOW) == pytest.approx(43.0 * 3)
@@ -55,7 +55,7 @@ def test_what_the_restart_policy_tries_again_counts_once() -> None:
     run = stand(world(old(1), gone(2), *tries, new(2, "ready", 3), old(3), old(4)))
     # THEN that is one failure for the updater, and all of them are shown
     assert run.failures == 1
-    assert len(run.lanes[1].tried) == 3
+    assert len(run.replicas[1].failed_attempts) == 3
 
 
 def test_the_last_ones_are_next() -> None:
@@ -67,7 +67,7 @@ def test_the_last_ones_are_next() -> None:
 def test_a_young_task_is_watched() -> None:
     # GIVEN a task that runs for less than the monitor time THEN it is watched, later done
     run = world(gone(1), new(1, since=NOW - 2.0), old(2), old(3), old(4))
-    assert steps(stand(run))[0] is ReplicaStep.WATCHED
+    assert steps(stand(run))[0] is ReplicaStep.MONITORING
     assert steps(stand(run, NOW + 10.0))[0] is ReplicaStep.DONE
 
 
@@ -93,19 +93,19 @@ def test_a_pause_keeps_the_rest() -> None:
     assert run.phase is Phase.PAUSED
     assert steps(run) == [ReplicaStep.FAILED, ReplicaStep.KEPT, ReplicaStep.KEPT, ReplicaStep.KEPT]
     assert (run.failures, run.allowed, run.action) == (1, 0, "pause")
-    assert run.convergence.sentence == f"The update of api paused. {REJECTED}"
+    assert run.convergence.message == f"The update of api paused. {REJECTED}"
 
 
 def test_a_rollback_is_never_converged() -> None:
     # GIVEN the engine's own rollback, complete
     run = stand(rolled_back())
     # THEN all runs what was before, and it is told for what it is, with the reason and the image that was tried
-    assert (run.phase, run.done, run.wanted) == (Phase.ROLLED_BACK, 4, 4)
-    assert not run.sides.by_hand
+    assert (run.phase, run.done, run.desired) == (Phase.ROLLED_BACK, 4, 4)
+    assert not run.sides.manual
     assert (run.sides.image, run.sides.other) == ("shop/api:1", "shop/api:2")
-    assert "was rolled back" in run.convergence.sentence
-    assert REJECTED in run.convergence.sentence
-    assert [len(lane.tried) for lane in run.lanes] == [1, 1, 0, 0]
+    assert "was rolled back" in run.convergence.message
+    assert REJECTED in run.convergence.message
+    assert [len(lane.failed_attempts) for lane in run.replicas] == [1, 1, 0, 0]
     # AND one that was asked for is one as well
     asked = stand(world(*[old(n) for n in (1, 2, 3, 4)], state="rollback_completed", image="shop/api:1"))
     assert asked.phase is Phase.ROLLED_BACK
@@ -121,7 +121,7 @@ def test_a_rollback_under_way_goes_back_replica_by_replica() -> None:
     snapshot = replace(snapshot, services={"s-api": own})
     run = stand(snapshot)
     assert run.phase is Phase.ROLLING_BACK
-    assert steps(run) == [ReplicaStep.DONE, ReplicaStep.GOES_BACK, ReplicaStep.DONE, ReplicaStep.DONE]
+    assert steps(run) == [ReplicaStep.DONE, ReplicaStep.AWAITING_ROLLBACK, ReplicaStep.DONE, ReplicaStep.DONE]
     assert run.eta(NOW) is None
     # A rollback is never rolled back itself.
     assert run.action == "pause"
@@ -142,7 +142,7 @@ def test_where_only_settings_differ_the_time_of_the_turn_tells() -> None:
     # WHEN events told when it turned THEN what ran between start and turn is what was given up
     run = stand(snapshot, rolled_at=NOW - 25)
     assert steps(run) == [ReplicaStep.DONE] * 4
-    assert [t.id for t in run.lanes[0].tried] == ["tried"]
+    assert [t.id for t in run.replicas[0].failed_attempts] == ["tried"]
 
 
 def test_a_completed_rollout_is_judged_by_what_runs() -> None:
@@ -160,7 +160,7 @@ def test_a_completed_rollout_is_judged_by_what_runs() -> None:
 def test_a_change_that_replaces_nothing_is_counted() -> None:
     # GIVEN a service scaled from 3 to 4
     run = stand(world(old(1), old(2), old(3), task("young", 4, state="preparing", created=NOW), state=""))
-    assert (run.phase, run.done, run.wanted) == (Phase.STARTING, 3, 4)
+    assert (run.phase, run.done, run.desired) == (Phase.STARTING, 3, 4)
     assert steps(run)[3] is ReplicaStep.STARTING
 
 
@@ -173,7 +173,7 @@ def test_what_fails_a_moment_after_each_start_is_not_done() -> None:
     run = stand(world(*tries, task("now", 1, created=NOW - 4, since=NOW - 2), state="", replicas=1))
     # THEN it has not become what was wanted
     assert run.phase is Phase.FAILED
-    assert "slot 1 has failed at least 4 times" in run.convergence.sentence
+    assert "slot 1 has failed at least 4 times" in run.convergence.message
     # AND once it has run for long enough it has
     assert stand(world(task("now", 1, created=NOW - 4, since=NOW - 2), state="", replicas=1)).phase is Phase.DONE
 
@@ -181,13 +181,13 @@ def test_what_fails_a_moment_after_each_start_is_not_done() -> None:
 def test_nothing_is_made_up_before_tasks_are_read() -> None:
     # GIVEN a service whose tasks nobody asked for
     run = stand(unread(midway()))
-    assert (run.known, run.lanes, run.phase) == (False, (), Phase.UPDATING)
+    assert (run.tasks_listed, run.replicas, run.phase) == (False, (), Phase.UPDATING)
 
 
 def test_pieces_of_time() -> None:
     # GIVEN the replica that is tried again
     run = stand(midway())
-    found = intervals(run.lanes[1], run, NOW)
+    found = intervals(run.replicas[1], run, NOW)
     # THEN it ran of before, failed, and starts
     assert [(interval.kind, interval.failed) for interval in found] == [
         (IntervalKind.BEFORE, False),
@@ -196,7 +196,7 @@ def test_pieces_of_time() -> None:
     ]
     assert span(run, NOW) == (STARTED, NOW)
     # AND of one that is done, starting comes before running
-    assert [interval.kind for interval in intervals(run.lanes[0], run, NOW)] == [
+    assert [interval.kind for interval in intervals(run.replicas[0], run, NOW)] == [
         IntervalKind.BEFORE,
         IntervalKind.STARTING,
         IntervalKind.NEW,
@@ -214,10 +214,10 @@ def test_lately_is_an_hour_and_a_rollback_a_day() -> None:
 
     assert is_recent(service("updating", 1e6), NOW)
     assert is_recent(service("paused", 1e6), NOW)
-    assert is_recent(service("completed", LATELY - 1), NOW)
-    assert not is_recent(service("completed", LATELY + 61), NOW)
-    assert is_recent(service("rollback_completed", LATELY_BACK - 1), NOW)
-    assert not is_recent(service("", LATELY + 1), NOW)
+    assert is_recent(service("completed", RECENT_WINDOW - 1), NOW)
+    assert not is_recent(service("completed", RECENT_WINDOW + 61), NOW)
+    assert is_recent(service("rollback_completed", ROLLBACK_WINDOW - 1), NOW)
+    assert not is_recent(service("", RECENT_WINDOW + 1), NOW)
     assert [s.name for s in recent(midway(), NOW)] == ["api"]
 
 
@@ -232,8 +232,8 @@ def test_when_it_turned_is_told_by_events() -> None:
         event(3.0, "other", "rollback_started"),
         event(4.0, "s-api", "rollback_completed"),
     ]
-    assert turned_back(events, "s-api") == 2.0
-    assert turned_back(events, "none") is None
+    assert rollback_start(events, "s-api") == 2.0
+    assert rollback_start(events, "none") is None
 
 
 def test_the_policy_of_before_is_swarmkits() -> None:

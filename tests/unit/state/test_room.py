@@ -10,18 +10,18 @@ import msgspec
 import pytest
 
 from backends.model import Kind, PublishedPort, Resources, Service, Snapshot
-from backends.state.placement import Room, room
+from backends.state.placement import Capacity, capacity
 from tests.unit.change.world import GIB, by_id, network, node, task, world
 
 
-def of(snapshot: Snapshot | None = None, **fields: Any) -> Room:
+def of(snapshot: Snapshot | None = None, **fields: Any) -> Capacity:
     """Of ``web`` (two tasks, on ``mgr`` and ``w1``) with other fields."""
     base = snapshot or world()
     web: Service = msgspec.structs.replace(base.services["s-web"], **fields)
-    return room(web, replace(base, services=MappingProxyType({**base.services, "s-web": web})))
+    return capacity(web, replace(base, services=MappingProxyType({**base.services, "s-web": web})))
 
 
-def told(found: Room) -> dict[str, tuple[int | None, str]]:
+def told(found: Capacity) -> dict[str, tuple[int | None, str]]:
     return {limit.what: (limit.more, limit.text) for limit in found.limits}
 
 
@@ -31,9 +31,9 @@ def test_without_reservations_addresses_are_the_limit() -> None:
     # THEN each ready node would take it, and the network's addresses end first
     assert (len(found.nodes), found.of) == (3, 3)
     assert told(found)["memory"] == (None, "none reserved")
-    assert found.short is not None
-    assert (found.short.what, found.more) == ("addresses", found.short.more)
-    assert found.short.text.endswith(("free", "fewer"))
+    assert found.tightest is not None
+    assert (found.tightest.what, found.more) == ("addresses", found.tightest.more)
+    assert found.tightest.text.endswith(("free", "fewer"))
 
 
 def test_what_is_reserved_is_counted_node_by_node() -> None:

@@ -9,14 +9,14 @@ from typing import Any
 import msgspec
 
 from backends.model import Changes, Key, Kind, Snapshot
+from tui.locations import Location
 from tui.look.symbols import state
-from tui.places import Place
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.ago import age
 from tui.text.span import Line
 
 NOW = 1_000_000.0
-PLACE = Place("things")
+PLACE = Location("things")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,8 +48,8 @@ class World:
         self.now = NOW
         self.listed: dict[Kind, float] = {Kind.SERVICE: NOW}
 
-    def moment(self) -> Moment:
-        return Moment(Snapshot(listed=self.listed), self.now)
+    def moment(self) -> RenderContext:
+        return RenderContext(Snapshot(listed=self.listed), self.now)
 
     def put(self, *things: Thing) -> Changes:
         """Adds or changes things; the changes that says so."""
@@ -92,11 +92,11 @@ def touched(keys: Iterable[Key]) -> Changes:
     return Changes(frozenset(keys), frozenset({Kind.SERVICE}))
 
 
-def by_group(thing: Thing, moment: Moment) -> str:
+def by_group(thing: Thing, moment: RenderContext) -> str:
     return thing.group
 
 
-def errors(thing: Thing, moment: Moment, width: int) -> list[Line]:
+def errors(thing: Thing, moment: RenderContext, width: int) -> list[Line]:
     return [((thing.error, "err"),)] if thing.error else []
 
 

@@ -47,7 +47,7 @@ from backends.model import (
     VirtualIP,
     Volume,
 )
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 #: 2023-11-24 14:32:07 UTC.
 NOW = 1700836327.0
@@ -446,9 +446,9 @@ def world(**more: Any) -> Snapshot:
     return Snapshot(**{**facts, **more})
 
 
-def moment(snapshot: Snapshot | None = None, **more: Any) -> Moment:
+def moment(snapshot: Snapshot | None = None, **more: Any) -> RenderContext:
     """The snapshot at :data:`NOW`."""
-    return replace(Moment(snapshot=snapshot if snapshot is not None else world(), now=NOW), **more)
+    return replace(RenderContext(snapshot=snapshot if snapshot is not None else world(), now=NOW), **more)
 
 
 def bare() -> Snapshot:

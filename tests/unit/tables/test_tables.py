@@ -9,11 +9,11 @@ import pytest
 
 from backends.model import Changes, Container, Key, Kind, Snapshot
 from tests.unit.tables.tables_world import EVENTS, Log, bare, hostile, moment, world
-from tui.places import Place
+from tui.locations import Location
 from tui.tables.events import events_table
 from tui.tables.model import TableModel
 from tui.tables.registry import TABLES, table_of
-from tui.tables.spec import Moment, TableSpec
+from tui.tables.spec import RenderContext, TableSpec
 from tui.text.fit import line_width
 from tui.text.span import ATTRIBUTES, TOKENS, Line, plain
 from tui.widgets.rows import place_columns, render
@@ -49,8 +49,8 @@ SCOPES = {
     ),
     "events": (Key(Kind.SERVICE, "svc-webapp1"), Key(Kind.NODE, "id-manager-1"), Key(Kind.STACK, "shop")),
 }
-PLACES = [Place(view) for view in (*TABLES, "overview")] + [
-    Place(v, (key,)) for v, keys in SCOPES.items() for key in keys
+PLACES = [Location(view) for view in (*TABLES, "overview")] + [
+    Location(v, (key,)) for v, keys in SCOPES.items() for key in keys
 ]
 WORLDS = {"world": world, "bare": bare, "hostile": hostile, "empty": Snapshot}
 
@@ -61,19 +61,19 @@ def check_line(row: Line | str) -> None:
         assert set(style.split()) <= TOKENS | ATTRIBUTES | {f"on_{t}" for t in TOKENS}, style
 
 
-def rows_of(place: Place, snapshot: Snapshot) -> tuple[TableSpec[Any], list[Any]]:
+def rows_of(place: Location, snapshot: Snapshot) -> tuple[TableSpec[Any], list[Any]]:
     spec = table_of(place, Log(*EVENTS))
     return spec, list(spec.rows(snapshot, place))
 
 
-def cell(place: Place, snapshot: Snapshot, key: Key, column: str) -> str:
+def cell(place: Location, snapshot: Snapshot, key: Key, column: str) -> str:
     spec, rows = rows_of(place, snapshot)
     row = next(r for r in rows if spec.key(r) == key)
     found = next(c for c in spec.columns if c.id == column).cell(row, moment(snapshot))
     return found if isinstance(found, str) else plain(found)
 
 
-def under(place: Place, snapshot: Snapshot, key: Key, cells: int = 90) -> list[str]:
+def under(place: Location, snapshot: Snapshot, key: Key, cells: int = 90) -> list[str]:
     spec, rows = rows_of(place, snapshot)
     assert spec.under is not None
     return [plain(row) for row in spec.under(next(r for r in rows if spec.key(r) == key), moment(snapshot), cells)]
@@ -81,10 +81,10 @@ def under(place: Place, snapshot: Snapshot, key: Key, cells: int = 90) -> list[s
 
 @pytest.mark.parametrize("snapshot", WORLDS)
 @pytest.mark.parametrize("place", PLACES, ids=lambda p: f"{p.view}-{p.scope[-1].kind if p.scope else 'all'}")
-def test_every_row_renders(place: Place, snapshot: str) -> None:
+def test_every_row_renders(place: Location, snapshot: str) -> None:
     # GIVEN any list over a full, an almost empty and a hostile swarm
     state = WORLDS[snapshot]()
-    now: Moment = moment(state)
+    now: RenderContext = moment(state)
     spec, rows = rows_of(place, state)
     # WHEN all that a list can say of each row is asked for
     for row in rows:
@@ -138,7 +138,7 @@ def test_a_change_that_means_nothing_touches_nothing(table: TableSpec[Any]) -> N
     changes = Changes(frozenset({Key(Kind.SWARM, "x")}), frozenset({Kind.SWARM}))
     assert table.affected is not None
     # THEN no row is made anew
-    assert list(table.affected(world(), Place(table.id), changes) or ()) == []
+    assert list(table.affected(world(), Location(table.id), changes) or ()) == []
 
 
 def test_a_container_that_changes_touches_one_row() -> None:
@@ -148,12 +148,12 @@ def test_a_container_that_changes_touches_one_row() -> None:
     affected = TABLES["containers"].affected
     assert affected is not None
     # THEN its row is the only one
-    assert affected(world(), Place("containers"), changes) == {key}
+    assert affected(world(), Location("containers"), changes) == {key}
 
 
 def test_containers_are_named_without_their_service_and_follow_their_link() -> None:
     # GIVEN containers of services THEN their rows are the same before the services are listed
-    snapshot, spec, place = world(), TABLES["containers"], Place("containers")
+    snapshot, spec, place = world(), TABLES["containers"], Location("containers")
     assert any(c.task_id in snapshot.tasks for c in snapshot.containers.values())
     assert list(spec.rows(world(services={}), place)) == list(spec.rows(snapshot, place))
     box = next(c for c in snapshot.containers.values() if c.task_id in snapshot.tasks)
@@ -168,9 +168,9 @@ def test_containers_are_named_without_their_service_and_follow_their_link() -> N
     assert spec.affected(world(nodes={}), place, changes) is None
     # WHEN a node is lost THEN every row may be old
     model = TableModel(spec, place)
-    model.set(Moment(snapshot, 0.0))
+    model.set(RenderContext(snapshot, 0.0))
     rows = dict(model.rows)
-    assert model.update(Moment(snapshot, 0.0), Changes(links=True)).everything
+    assert model.update(RenderContext(snapshot, 0.0), Changes(links=True)).everything
     # AND none is made anew for that: there may be hundreds of nodes
     assert all(model.rows[key] is row for key, row in rows.items())
 
@@ -179,35 +179,35 @@ def test_a_task_that_changes_touches_the_row_of_its_service() -> None:
     changes = Changes(frozenset({Key(Kind.TASK, "task-worker-3-12")}), frozenset({Kind.TASK}))
     affected = TABLES["services"].affected
     assert affected is not None
-    assert affected(world(), Place("services"), changes) == {Key(Kind.SERVICE, "svc-shop_worker")}
+    assert affected(world(), Location("services"), changes) == {Key(Kind.SERVICE, "svc-shop_worker")}
 
 
 def test_a_container_that_went_is_no_row() -> None:
     spec = TABLES["containers"]
     assert spec.row is not None
-    assert spec.row(world(containers={}), Place("containers"), Key(Kind.CONTAINER, "c-adminer")) is None
+    assert spec.row(world(containers={}), Location("containers"), Key(Kind.CONTAINER, "c-adminer")) is None
 
 
 def test_a_failing_service_is_loud() -> None:
     # GIVEN one of four replicas of shop_worker runs and others failed
     key = Key(Kind.SERVICE, "svc-shop_worker")
     # THEN its row says so
-    assert cell(Place("services"), world(), key, "replicas") == "1/4"
-    assert cell(Place("services"), world(), key, "state") == "✗ failing"
+    assert cell(Location("services"), world(), key, "replicas") == "1/4"
+    assert cell(Location("services"), world(), key, "state") == "✗ failing"
 
 
 def test_a_rollout_says_how_far_it_is() -> None:
-    assert cell(Place("services"), world(), Key(Kind.SERVICE, "svc-shop_api"), "state") == "◐ updating 1/2"
+    assert cell(Location("services"), world(), Key(Kind.SERVICE, "svc-shop_api"), "state") == "◐ updating 1/2"
 
 
 def test_host_ports_are_marked() -> None:
     key = Key(Kind.SERVICE, "svc-observe_node-exporter")
-    assert cell(Place("services"), world(), key, "ports") == "9100 host"
+    assert cell(Location("services"), world(), key, "ports") == "9100 host"
 
 
 def test_an_error_of_a_task_stands_in_full_below_it_once() -> None:
     # GIVEN the tasks of a crash-looping service
-    place = Place("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
+    place = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
     # WHEN its current failure is rendered
     text = " ".join(under(place, world(), Key(Kind.TASK, "task-worker-3-12")))
     # THEN the whole error is below it
@@ -220,7 +220,7 @@ def test_an_error_of_a_task_stands_in_full_below_it_once() -> None:
 
 
 def test_past_tasks_have_their_own_group() -> None:
-    place = Place("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
+    place = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
     spec, rows = rows_of(place, world())
     assert spec.group is not None
     groups = {spec.key(row).id: spec.group(row, moment()) for row in rows}
@@ -229,26 +229,26 @@ def test_past_tasks_have_their_own_group() -> None:
 
 
 def test_a_delayed_task_says_when_it_starts() -> None:
-    place = Place("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
+    place = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
     key = Key(Kind.TASK, "task-shop_worker-4-worker-2-ready")
     assert cell(place, world(), key, "state") == "▲ waiting"
     assert under(place, world(), key)[0].startswith("starts in 3 s, restart delay 5 s")
 
 
 def test_the_name_of_a_containers_task_is_short() -> None:
-    assert cell(Place("containers"), world(), Key(Kind.CONTAINER, "c-webapp1-1"), "name") == "webapp1.1"
+    assert cell(Location("containers"), world(), Key(Kind.CONTAINER, "c-webapp1-1"), "name") == "webapp1.1"
 
 
 def test_containers_say_which_nodes_are_missing() -> None:
     spec = TABLES["containers"]
     assert spec.note is not None
     assert spec.footer is not None
-    assert spec.note(moment(), Place("containers")) == "on 1 of 7 nodes"
-    assert "not asked" in plain(spec.footer(moment(), Place("containers"), 100)[-1])
+    assert spec.note(moment(), Location("containers")) == "on 1 of 7 nodes"
+    assert "not asked" in plain(spec.footer(moment(), Location("containers"), 100)[-1])
 
 
 def test_networks_of_the_swarm_come_before_the_local_ones() -> None:
-    spec, rows = rows_of(Place("networks"), world())
+    spec, rows = rows_of(Location("networks"), world())
     assert spec.group is not None
     groups = {spec.key(row).id: spec.group(row, moment()) for row in rows}
     assert groups["net-ingress"] == ""
@@ -257,11 +257,11 @@ def test_networks_of_the_swarm_come_before_the_local_ones() -> None:
 
 def test_a_full_network_is_flagged() -> None:
     key = Key(Kind.NETWORK, "net-observe_metrics")
-    assert "▲ full" in cell(Place("networks"), world(), key, "flags")
+    assert "▲ full" in cell(Location("networks"), world(), key, "flags")
 
 
 def test_endpoints_of_all_nodes_are_listed_from_the_tasks() -> None:
-    place = Place("endpoints", (Key(Kind.NETWORK, "net-myoverlaynetwork"),))
+    place = Location("endpoints", (Key(Kind.NETWORK, "net-myoverlaynetwork"),))
     spec, rows = rows_of(place, world())
     assert [row.name for row in rows] == ["mysql.1", "webapp1.1", "webapp1.2", "webapp1.3", "lb-myoverlaynetwork"]
     assert cell(place, world(), spec.key(rows[1]), "mac") == "02:42:0a:00:09:05"
@@ -269,7 +269,7 @@ def test_endpoints_of_all_nodes_are_listed_from_the_tasks() -> None:
 
 def test_a_container_that_ended_is_no_endpoint() -> None:
     # GIVEN a network on which a container ran once, and another that runs
-    place = Place("endpoints", (Key(Kind.NETWORK, "net-bridge"),))
+    place = Location("endpoints", (Key(Kind.NETWORK, "net-bridge"),))
     base = world()
     ended = msgspec.structs.replace(
         base.containers["c-adminer"], id="c-ended", name="ended", state="exited", exit_code=1
@@ -280,7 +280,7 @@ def test_a_container_that_ended_is_no_endpoint() -> None:
     assert "ended" not in [row.name for row in rows]
     assert spec.row is not None
     assert spec.row(snapshot, place, ended.key) is None
-    assert cell(Place("networks"), snapshot, Key(Kind.NETWORK, "net-bridge"), "endpoints") == str(
+    assert cell(Location("networks"), snapshot, Key(Kind.NETWORK, "net-bridge"), "endpoints") == str(
         len([row for row in rows if not row.balancer])
     )
 
@@ -289,7 +289,7 @@ def test_new_events_touch_only_their_rows() -> None:
     # GIVEN a list of events that was shown
     log = Log(*EVENTS[:3])
     spec = events_table(log)
-    place = Place("events")
+    place = Location("events")
     assert len(list(spec.rows(world(), place))) == 3
     assert spec.affected is not None
     assert spec.row is not None
@@ -305,7 +305,7 @@ def test_new_events_touch_only_their_rows() -> None:
 def test_rows_about_an_object_name_it() -> None:
     # GIVEN lists in which one object may have several rows
     for view in ("events", "ports", "overview"):
-        spec, rows = rows_of(Place(view), world())
+        spec, rows = rows_of(Location(view), world())
         assert spec.subject is not None
         # THEN actions find the object, or nothing for a mark in the stream
         subjects = [spec.subject(row) for row in rows]
@@ -319,19 +319,19 @@ def test_a_container_of_a_silent_node_is_dimmed() -> None:
     link = Link(endpoint="ssh://w", node_id="id-worker-5", state=LinkState.STALE, since=1, fresh=1)
     container = Container(id="far", name="far", node_id="id-worker-5", state="running")
     state = world(links={"id-worker-5": link}, containers={"far": container})
-    spec, rows = rows_of(Place("containers"), state)
+    spec, rows = rows_of(Location("containers"), state)
     assert spec.style is not None
     assert spec.style(rows[0], moment(state)) == "faint"
-    assert cell(Place("containers"), state, container.key, "state").startswith("? ")
+    assert cell(Location("containers"), state, container.key, "state").startswith("? ")
 
 
 @pytest.mark.parametrize("view", ["volumes", "images", "configs", "secrets"])
 def test_faults_only_hides_what_is_never_wrong(view: str) -> None:
     # GIVEN a list of things that have no state of their own
-    spec, rows = rows_of(Place(view), world())
+    spec, rows = rows_of(Location(view), world())
     assert rows
     # WHEN only faults are shown THEN none of them is
-    model = TableModel(spec, Place(view, faults=True))
+    model = TableModel(spec, Location(view, faults=True))
     model.set(moment())
     assert (len(model.rows), model.order) == (len(rows), [])
 

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from tui.terminal.backlog import MOST_BYTES, Backlog, ssh_connection, tcp_progress
+from tui.terminal.backlog import MAX_BYTES, Backlog, ssh_connection, tcp_progress
 
 
 def test_the_kernel_tells_what_has_arrived_and_what_waits() -> None:
@@ -26,7 +26,7 @@ def test_the_kernel_tells_what_has_arrived_and_what_waits() -> None:
         with contextlib.suppress(BlockingIOError):
             while True:
                 sent += server.send(bytes(50_000))
-        assert tcp_progress(connection)[1] > MOST_BYTES
+        assert tcp_progress(connection)[1] > MAX_BYTES
         # WHEN it has read all THEN nothing waits
         assert len(client.makefile("rb").read(sent)) == sent
         end = time.monotonic() + 30
@@ -58,17 +58,17 @@ def test_frames_wait_for_our_own_bytes_only() -> None:
     answers = []
     backlog = Backlog(answers.pop)
     # The kernel is not asked for a few bytes.
-    backlog.add(MOST_BYTES)
+    backlog.add(MAX_BYTES)
     assert not backlog.is_long()
-    backlog.add(2 * MOST_BYTES)
-    answers.append((100, 3 * MOST_BYTES))
+    backlog.add(2 * MAX_BYTES)
+    answers.append((100, 3 * MAX_BYTES))
     assert backlog.is_long()
     # Another session fills the connection behind them.
-    answers.append((100 + 2 * MOST_BYTES, 1_000_000))
+    answers.append((100 + 2 * MAX_BYTES, 1_000_000))
     assert not backlog.is_long()
     # What is left of them counts for the next frame.
     backlog.add(1)
-    answers.append((100 + 2 * MOST_BYTES, 1_000_000))
+    answers.append((100 + 2 * MAX_BYTES, 1_000_000))
     assert backlog.is_long()
     # A connection that is gone holds nothing back.
     answers.append((0, 0))

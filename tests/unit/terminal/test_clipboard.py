@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tui.terminal.clipboard import copied, wrapped
+from tui.terminal.clipboard import copy_and_report, wrapped
 
 TEXT = "docker service scale web=5 # ü"
 OSC_52 = f"\x1b]52;c;{base64.b64encode(TEXT.encode()).decode()}\a"
@@ -51,13 +51,13 @@ async def test_tmux_is_handed_the_text_and_asked_how_far_it_goes(
     tmux.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     # WHEN something is copied in it THEN it has the text, and what is said is so
-    assert await copied(TEXT, "the name", {"TMUX": "x,1,0", "TERM": "tmux-256color"}) == said
+    assert await copy_and_report(TEXT, "the name", {"TMUX": "x,1,0", "TERM": "tmux-256color"}) == said
     if client:
         assert (tmp_path / "buffer").read_text() == TEXT
 
 
 async def test_without_tmux_the_name_of_the_terminal_tells() -> None:
-    assert await copied(TEXT, "the name", {"TERM": "xterm"}) == "copied the name"
-    assert await copied(TEXT, "", {"TERM": "screen", "STY": "1.pts-0"}) == "copied"
+    assert await copy_and_report(TEXT, "the name", {"TERM": "xterm"}) == "copied the name"
+    assert await copy_and_report(TEXT, "", {"TERM": "screen", "STY": "1.pts-0"}) == "copied"
     # GIVEN a login by SSH from within tmux
-    assert "set-clipboard on" in await copied(TEXT, "the name", {"TERM": "tmux-256color"})
+    assert "set-clipboard on" in await copy_and_report(TEXT, "the name", {"TERM": "tmux-256color"})

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tui.terminal.escapes import META, PATIENCE, Escape, Escapes
+from tui.terminal.escapes import META, PASTE_TIMEOUT, Escape, Escapes
 
 ESC = Escape()
 
@@ -57,9 +57,9 @@ def test_a_paste_that_never_ends_is_ended() -> None:
     escapes = Escapes()
     escapes.feed("\x1b[200~abc", 100.0)
     # WHEN the link is slow THEN it is waited for
-    assert escapes.tick(100.0 + PATIENCE) == []
+    assert escapes.tick(100.0 + PASTE_TIMEOUT) == []
     # WHEN nothing comes for long THEN it ends, once, and keys are keys again
-    assert escapes.tick(100.1 + PATIENCE) == ["\x1b[201~"]
+    assert escapes.tick(100.1 + PASTE_TIMEOUT) == ["\x1b[201~"]
     assert escapes.tick(200.0) == []
     assert escapes.feed("\x1b6", 201.0) == [ESC, "6"]
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tui.text.clean import MARKS, clean, clean_lines
+from tui.text.clean import MAX_MARKS, clean, clean_lines
 from tui.text.fit import width
 
 ANY_TEXT = st.text(st.characters(min_codepoint=0, max_codepoint=0x10FFFF), max_size=60)
@@ -57,7 +57,7 @@ def test_accents_are_kept_and_towers_of_marks_are_not() -> None:
     one, tower = clean("e\u0301"), clean("e" + "\u0301" * 50 + "x")
     # THEN the accent stays, the tower is cut and shows that it was
     assert one == "é"
-    assert sum(unicodedata.category(char) == "Mn" for char in tower) <= MARKS
+    assert sum(unicodedata.category(char) == "Mn" for char in tower) <= MAX_MARKS
     assert tower.endswith("�x")
 
 

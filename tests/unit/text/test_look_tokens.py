@@ -7,14 +7,14 @@ from rich.color import Color, ColorSystem
 
 from tui.look.colors import ANSI, INDEX, TRUE, rgb_of_index
 from tui.look.themes import theme
-from tui.look.tokens import Choice, Depth, detect, palette, prepare, wants_ascii
+from tui.look.tokens import ColorMode, Depth, detect, palette, prepare, wants_ascii
 from tui.text.span import TOKENS
 
-CHOICES = [Choice(depth, dark) for depth in Depth for dark in (True, False)]
+CHOICES = [ColorMode(depth, dark) for depth in Depth for dark in (True, False)]
 
 
 @pytest.mark.parametrize("choice", CHOICES, ids=lambda choice: choice.name)
-def test_every_token_has_a_colour_in_every_palette(choice: Choice) -> None:
+def test_every_token_has_a_colour_in_every_palette(choice: ColorMode) -> None:
     # WHEN all tokens are resolved as text and as background THEN none is unknown, and Textual's theme is there too
     for token in TOKENS:
         palette(choice).resolve(f"{token} on_{token} bold")
@@ -29,7 +29,7 @@ def test_tables_know_the_tokens_and_nothing_else() -> None:
 @pytest.mark.parametrize("style", ["eror", "on_nothing", "bold on"])
 def test_a_word_that_is_no_style_is_an_error(style: str) -> None:
     with pytest.raises(KeyError):
-        palette(Choice()).resolve(style)
+        palette(ColorMode()).resolve(style)
 
 
 @pytest.mark.parametrize("index", sorted({index for pair in INDEX.values() for index in pair}))
@@ -62,7 +62,7 @@ def test_what_must_be_read_has_contrast(side: int) -> None:
 
 def test_later_words_win_and_attributes_add_up() -> None:
     # GIVEN a row's base and a span's own style
-    style = palette(Choice()).resolve("muted on_sel bold err")
+    style = palette(ColorMode()).resolve("muted on_sel bold err")
     # THEN the span's colour is taken, on the row's background, with all attributes
     assert style.color == Color.parse(TRUE["err"][0])
     assert style.bgcolor == Color.parse(TRUE["sel"][0])
@@ -70,18 +70,18 @@ def test_later_words_win_and_attributes_add_up() -> None:
 
 
 def test_faint_text_can_be_read_on_the_cursor() -> None:
-    look = palette(Choice())
+    look = palette(ColorMode())
     assert look.resolve("faint on_sel").color == look.resolve("muted").color
 
 
 def test_a_chip_is_white_in_both_themes() -> None:
     for dark in (True, False):
-        assert palette(Choice(Depth.TRUE, dark)).resolve("strong on_prodbg").color == Color.parse("#ffffff")
+        assert palette(ColorMode(Depth.TRUE, dark)).resolve("strong on_prodbg").color == Color.parse("#ffffff")
 
 
 def test_without_colour_there_are_only_attributes() -> None:
     # GIVEN no colour
-    look = palette(Choice(Depth.MONO))
+    look = palette(ColorMode(Depth.MONO))
     styles = {name: look.resolve(name) for name in ("", "err", "faint", "text on_sel", "strong on_prodbg", "ok")}
     # THEN no style has one, and what must stand out is bold, dim or reversed
     assert all(style.color is None and style.bgcolor is None for style in styles.values())
@@ -92,7 +92,7 @@ def test_without_colour_there_are_only_attributes() -> None:
 
 
 def test_with_16_colours_the_cursor_is_reversed_and_has_no_colours_of_its_own() -> None:
-    style = palette(Choice(Depth.C16)).resolve("ok on_sel")
+    style = palette(ColorMode(Depth.C16)).resolve("ok on_sel")
     assert style.reverse
     assert style.color == Color.default()
 
@@ -118,7 +118,7 @@ def test_the_depth_is_what_the_terminal_says(environ: dict[str, str], depth: Dep
 
 def test_options_outrank_the_environment() -> None:
     choice = detect({"TERM": "xterm-256color", "NO_COLOR": "1", "COLORFGBG": "0;15"}, theme="dark", color="truecolor")
-    assert choice == Choice(Depth.TRUE, dark=True)
+    assert choice == ColorMode(Depth.TRUE, dark=True)
 
 
 @pytest.mark.parametrize(
@@ -137,10 +137,10 @@ def test_an_unknown_option_is_refused(theme_option: str, color: str) -> None:
 def test_textual_is_told_what_we_draw_with() -> None:
     # GIVEN an environment that says no colour WHEN 256 are chosen all the same
     environ = {"NO_COLOR": "1"}
-    prepare(Choice(Depth.C256), environ)
+    prepare(ColorMode(Depth.C256), environ)
     # THEN Textual is told so; and the other way round
     assert environ == {"TEXTUAL_COLOR_SYSTEM": "256", "TEXTUAL_FPS": "200"}
-    prepare(Choice(Depth.MONO), environ)
+    prepare(ColorMode(Depth.MONO), environ)
     assert environ["NO_COLOR"] == "1"
 
 

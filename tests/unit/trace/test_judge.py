@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from backends.faults.fault import Cause
-from backends.faults.view import View
-from backends.inside import answers
-from backends.inside.entrance import Entered, Way
+from backends.faults.fault import FaultCause
+from backends.faults.view import NetworkState
+from backends.inside import responses
+from backends.inside.probes import NodeAccess, PrivilegeMethod
 from backends.model import (
     Attachment,
     Container,
@@ -25,13 +25,13 @@ from backends.model import (
 )
 from backends.model.network import Ipam, IpamConfig
 from backends.trace.ends import end_of
+from backends.trace.evaluate import report
 from backends.trace.evidence import LOOPBACK, SMALL, Evidence
-from backends.trace.judge import report
-from backends.trace.report import Report, Verdict
+from backends.trace.report import TraceReport, TraceVerdict
 
 NOW = 1_700_000_000.0
 ATTACHED = TaskAttachment(network_id="back", network_name="back", addresses=("10.0.1.5/24",))
-HTTPD = answers.Socket(protocol="tcp", local="0.0.0.0", port=80, state="listening", process="httpd")
+HTTPD = responses.Socket(protocol="tcp", local="0.0.0.0", port=80, state="listening", process="httpd")
 
 
 def network(id: str, driver: str, subnet: str, node: str = "") -> Network:
@@ -70,51 +70,53 @@ def seen(source: str, target: str, port: int = 80, result: str = "open") -> Evid
     snapshot = Snapshot(
         nodes=nodes, containers={one.id: one for one in BOXES}, networks={one.id: one for one in NETWORKS}
     )
-    view = View(
+    view = NetworkState(
         snapshot,
-        {id: Entered(id, Way.ROOT) for id in nodes},
-        {id: answers.Node() for id in nodes},
+        {id: NodeAccess(id, PrivilegeMethod.ROOT) for id in nodes},
+        {id: responses.NodeNetState() for id in nodes},
         networks={(id, "back"): NETWORKS[0] for id in nodes},
-        containers={one.id: answers.Inside(sockets=(HTTPD,), servers=("127.0.0.11",)) for one in BOXES},
+        containers={one.id: responses.ContainerNetState(sockets=(HTTPD,), servers=("127.0.0.11",)) for one in BOXES},
         at=NOW,
     )
     a, b = (end_of(snapshot, Key(Kind.NODE if name in nodes else Kind.CONTAINER, name)) for name in (source, target))
-    hosts = [*b.spots[0].addresses.values(), nodes[b.spots[0].node_id].address]
+    hosts = [*b.endpoints[0].addresses.values(), nodes[b.endpoints[0].node_id].address]
     return Evidence(
         view,
         a,
         b,
         (port,),
-        named={(source, target): answers.Named(name=target, result="ok", addresses=tuple(hosts[:1]))},
-        connected={(source, host, port): answers.Connected(host=host, port=port, result=result) for host in hosts}
-        | {(source, host, 7946): answers.Connected(host=host, port=7946, result="open") for host in hosts},
-        pinged={(source, host, SMALL): answers.Pinged(host=host, size=SMALL, result="ok") for host in hosts}
-        | {(source, host, 0): answers.Pinged(host=host, size=1450, result="ok") for host in hosts},
+        lookups={(source, target): responses.LookupResult(name=target, result="ok", addresses=tuple(hosts[:1]))},
+        connected={(source, host, port): responses.ConnectResult(host=host, port=port, result=result) for host in hosts}
+        | {(source, host, 7946): responses.ConnectResult(host=host, port=7946, result="open") for host in hosts},
+        pinged={(source, host, SMALL): responses.PingResult(host=host, size=SMALL, result="ok") for host in hosts}
+        | {(source, host, 0): responses.PingResult(host=host, size=1450, result="ok") for host in hosts},
     )
 
 
-def cause(found: Report) -> Cause | None:
+def cause(found: TraceReport) -> FaultCause | None:
     return found.fault.cause if found.fault is not None else None
 
 
 @pytest.mark.parametrize(("source", "target"), [("web", "db"), ("one", "old"), ("side", "old"), ("web", "metrics")])
 def test_a_way_that_is_well_has_no_cause(source: str, target: str) -> None:
     found = report(seen(source, target))
-    assert (found.verdict, cause(found)) == (Verdict.REACHED, None)
+    assert (found.verdict, cause(found)) == (TraceVerdict.REACHED, None)
 
 
 def test_a_node_that_answers_nobody_is_the_cause_of_all_that_fails() -> None:
     # GIVEN a node that was cut off, which the swarm still takes for ready
     given = seen("web", "db", result="silent")
-    view = replace(given.view, nodes={"one": answers.Node()}, networks={("one", "back"): NETWORKS[0]})
-    dead = answers.Connected(host="10.9.0.1", port=7946, result="silent")
-    unheard = {("web", "db"): answers.Named(name="db", result="no such name")}
+    view = replace(given.view, nodes={"one": responses.NodeNetState()}, networks={("one", "back"): NETWORKS[0]})
+    dead = responses.ConnectResult(host="10.9.0.1", port=7946, result="silent")
+    unheard = {("web", "db"): responses.LookupResult(name="db", result="no such name")}
     connected = {**given.connected, ("one", "10.9.0.1", 7946): dead}
     reached = report(replace(given, view=view, connected=connected))
-    assert cause(reached) is not Cause.NODE_DOWN  # its container answers a ping: only the port is closed
-    silent = {key: answers.Pinged(host=one.host, size=one.size, result="silent") for key, one in given.pinged.items()}
-    found = report(replace(given, view=view, connected=connected, named=unheard, pinged=silent))
-    assert cause(found) is Cause.NODE_DOWN
+    assert cause(reached) is not FaultCause.NODE_DOWN  # its container answers a ping: only the port is closed
+    silent = {
+        key: responses.PingResult(host=one.host, size=one.size, result="silent") for key, one in given.pinged.items()
+    }
+    found = report(replace(given, view=view, connected=connected, lookups=unheard, pinged=silent))
+    assert cause(found) is FaultCause.NODE_DOWN
     assert [hop.name for hop in found.first.hops if hop.result == "fail"] == ["node"]
 
 
@@ -125,18 +127,20 @@ def test_an_address_that_no_other_node_reaches_is_named_on_either_end(wrong: str
     told, caller = "10.77.0.1", "two" if wrong == "one" else "one"
     engine = EngineInfo(swarm=SwarmMembership(node_addr=told))
     view = replace(given.view, snapshot=replace(given.view.snapshot, engines={wrong: engine}))
-    silent = {key: answers.Pinged(host=one.host, size=one.size, result="silent") for key, one in given.pinged.items()}
-    stranger = {(caller, told, SMALL): answers.Pinged(host=told, size=SMALL, result="ok")}
-    refused = {(caller, told, 7946): answers.Connected(host=told, port=7946, result="refused")}
+    silent = {
+        key: responses.PingResult(host=one.host, size=one.size, result="silent") for key, one in given.pinged.items()
+    }
+    stranger = {(caller, told, SMALL): responses.PingResult(host=told, size=SMALL, result="ok")}
+    refused = {(caller, told, 7946): responses.ConnectResult(host=told, port=7946, result="refused")}
     found = report(replace(given, view=view, pinged={**silent, **stranger}, connected={**given.connected, **refused}))
-    assert (cause(found), found.fault.mend_on if found.fault else "") == (Cause.NODE_ADDRESS, wrong)
+    assert (cause(found), found.fault.fix_on if found.fault else "") == (FaultCause.NODE_ADDRESS, wrong)
 
 
 def test_the_default_bridge_has_no_names() -> None:
-    unheard = {("old", "older"): answers.Named(name="older", result="no such name")}
-    found = report(replace(seen("old", "older"), named=unheard))
-    assert cause(found) is Cause.NAME_NOT_FOUND
-    assert "docker's own bridge" in found.sentence
+    unheard = {("old", "older"): responses.LookupResult(name="older", result="no such name")}
+    found = report(replace(seen("old", "older"), lookups=unheard))
+    assert cause(found) is FaultCause.NAME_NOT_FOUND
+    assert "docker's own bridge" in found.message
 
 
 @pytest.mark.parametrize(
@@ -149,62 +153,70 @@ def test_the_default_bridge_has_no_names() -> None:
 )
 def test_a_common_network_is_one_that_the_other_end_can_join(source: str, target: str, mend: str) -> None:
     found = report(seen(source, target))
-    assert cause(found) is Cause.NO_COMMON_NETWORK
+    assert cause(found) is FaultCause.NO_COMMON_NETWORK
     assert found.fault is not None
-    assert found.fault.mend == mend
+    assert found.fault.fix == mend
 
 
 @pytest.mark.parametrize(
     ("local", "own", "named"),
     [
-        ("::", "refused", Cause.ADDRESS_FAMILY),
-        ("::", "open", Cause.NO_ANSWER),
-        ("172.18.0.3", "refused", Cause.LISTENS_ON_LOOPBACK),
-        ("127.0.0.1", "open", Cause.LISTENS_ON_LOOPBACK),
+        ("::", "refused", FaultCause.ADDRESS_FAMILY),
+        ("::", "open", FaultCause.NO_ANSWER),
+        ("172.18.0.3", "refused", FaultCause.LISTENS_ON_LOOPBACK),
+        ("127.0.0.1", "open", FaultCause.LISTENS_ON_LOOPBACK),
     ],
 )
-def test_a_refused_port_is_explained_by_who_listens(local: str, own: str, named: Cause) -> None:
+def test_a_refused_port_is_explained_by_who_listens(local: str, own: str, named: FaultCause) -> None:
     given = seen("web", "db", result="refused")
-    listener = answers.Socket(protocol="tcp", local=local, port=80, state="listening")
-    view = replace(given.view, containers={**given.view.containers, "db": answers.Inside(sockets=(listener,))})
-    tried = {("db", LOOPBACK, 80): answers.Connected(host=LOOPBACK, port=80, result=own)}
+    listener = responses.Socket(protocol="tcp", local=local, port=80, state="listening")
+    view = replace(
+        given.view, containers={**given.view.containers, "db": responses.ContainerNetState(sockets=(listener,))}
+    )
+    tried = {("db", LOOPBACK, 80): responses.ConnectResult(host=LOOPBACK, port=80, result=own)}
     assert cause(report(replace(given, view=view, connected={**given.connected, **tried}))) is named
 
 
 def test_a_udp_listener_on_the_same_port_is_named() -> None:
     given = seen("web", "db", 53, "refused")
-    listener = answers.Socket(protocol="udp", local="0.0.0.0", port=53, state="listening")
-    view = replace(given.view, containers={**given.view.containers, "db": answers.Inside(sockets=(listener,))})
+    listener = responses.Socket(protocol="udp", local="0.0.0.0", port=53, state="listening")
+    view = replace(
+        given.view, containers={**given.view.containers, "db": responses.ContainerNetState(sockets=(listener,))}
+    )
     found = report(replace(given, view=view))
-    assert cause(found) is Cause.WRONG_PORT
-    assert "UDP 53" in found.sentence
+    assert cause(found) is FaultCause.WRONG_PORT
+    assert "UDP 53" in found.message
 
 
 def test_a_container_without_its_interface_is_cut_off() -> None:
     # GIVEN the interface of db switched off, then one without the address
     given = seen("web", "db", result="silent")
     for up, address in ((False, "10.0.1.6/24"), (True, "10.9.9.9/24")):
-        card = answers.Interface(name="eth0", up=up, addresses=(address,))
-        view = replace(given.view, containers={**given.view.containers, "db": answers.Inside(interfaces=(card,))})
-        assert cause(report(replace(given, view=view))) is Cause.INTERFACE_DOWN
+        card = responses.NetInterface(name="eth0", up=up, addresses=(address,))
+        view = replace(
+            given.view, containers={**given.view.containers, "db": responses.ContainerNetState(interfaces=(card,))}
+        )
+        assert cause(report(replace(given, view=view))) is FaultCause.INTERFACE_DOWN
 
 
 def test_an_overlay_that_is_switched_off_on_a_node_is_named() -> None:
     given = seen("web", "db", result="silent")
-    off = answers.Interface(name="vxlan0", kind="vxlan", up=False)
-    silent = {key: answers.Pinged(host=one.host, size=one.size, result="silent") for key, one in given.pinged.items()}
+    off = responses.NetInterface(name="vxlan0", kind="vxlan", up=False)
+    silent = {
+        key: responses.PingResult(host=one.host, size=one.size, result="silent") for key, one in given.pinged.items()
+    }
     ran = Task(id="t", node_id="one", state="running", desired_state="running", since=NOW - 60, networks=(ATTACHED,))
     snapshot = replace(given.view.snapshot, tasks={"t": ran})
-    view = replace(given.view, snapshot=snapshot, overlays={("one", "back"): answers.Overlay(interfaces=(off,))})
+    view = replace(given.view, snapshot=snapshot, overlays={("one", "back"): responses.Overlay(interfaces=(off,))})
     found = report(replace(given, view=view, pinged=silent))
-    assert (cause(found), found.fault.mend_on if found.fault else "") == (Cause.INTERFACE_DOWN, "one")
+    assert (cause(found), found.fault.fix_on if found.fault else "") == (FaultCause.INTERFACE_DOWN, "one")
 
 
-@pytest.mark.parametrize(("lost", "named"), [(0, None), (2, None), (30, Cause.PACKET_LOSS)])
-def test_lost_packets_count_from_some_on(lost: int, named: Cause | None) -> None:
+@pytest.mark.parametrize(("lost", "named"), [(0, None), (2, None), (30, FaultCause.PACKET_LOSS)])
+def test_lost_packets_count_from_some_on(lost: int, named: FaultCause | None) -> None:
     given = seen("web", "db")
     key = ("web", "10.0.1.6", SMALL)
-    ping = answers.Pinged(host="10.0.1.6", size=SMALL, result="ok", sent=100, lost=lost)
+    ping = responses.PingResult(host="10.0.1.6", size=SMALL, result="ok", sent=100, lost=lost)
     assert cause(report(replace(given, pinged={**given.pinged, key: ping}))) is named
 
 
@@ -213,4 +225,4 @@ def test_the_old_entry_of_a_node_that_joined_anew_is_not_that_node() -> None:
     old = Node(id="old", hostname="two", state="down", address="10.9.0.1")
     snapshot = replace(given.view.snapshot, nodes={"old": old, **given.view.snapshot.nodes})
     found = report(replace(given, view=replace(given.view, snapshot=snapshot)))
-    assert (found.verdict, cause(found)) == (Verdict.REACHED, None)
+    assert (found.verdict, cause(found)) == (TraceVerdict.REACHED, None)

@@ -9,7 +9,7 @@ from dataclasses import replace
 import msgspec
 
 from backends.model import Service
-from backends.trace.judge import report
+from backends.trace.evaluate import report
 from tests.unit.trace.test_judge import seen
 
 

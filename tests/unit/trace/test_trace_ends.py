@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.stage import live
-from tui.actions.trace_ends import read_end, target
+from tui.actions.trace_endpoints import parse_endpoint, target
 
 
 @pytest.mark.parametrize(
@@ -22,12 +22,12 @@ from tui.actions.trace_ends import read_end, target
     ],
 )
 def test_an_end_is_a_name_with_a_port(text: str, meant: tuple[str, int, str]) -> None:
-    assert read_end(text) == meant
+    assert parse_endpoint(text) == meant
 
 
 @pytest.mark.parametrize("text", ["", ":", "db:99999", "db:0", "db:x", "db/sctp", "a:b:c"])
 def test_what_is_no_end_is_told_in_a_sentence(text: str) -> None:
-    said = read_end(text)
+    said = parse_endpoint(text)
     assert isinstance(said, str)
     assert said.endswith(".")
 

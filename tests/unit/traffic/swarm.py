@@ -23,7 +23,7 @@ from backends.model import (
     TaskAttachment,
     VirtualIP,
 )
-from backends.traffic.book import TrafficBook
+from backends.traffic.connections import ConnectionTable
 from backends.traffic.flow import Flow, Traffic
 from backends.watcher.reports import SocketChanges, TrafficReport
 
@@ -111,10 +111,10 @@ def _by_id(things: list[Any]) -> MappingProxyType[str, Any]:
     return MappingProxyType({one.id: one for one in things})
 
 
-def read(rows: str, opened: int = 0) -> TrafficBook:
+def read(rows: str, opened: int = 0) -> ConnectionTable:
     """A book that has read these sockets: node, container (``-`` is the node itself), addresses and state in each row.
     All containers listen on port 80."""
-    book = TrafficBook()
+    book = ConnectionTable()
     found: dict[str, dict[str, list[tuple[str, str, str, int]]]] = {"one": {"": []}, "two": {"": []}}
     for node, name, _ in _BOXES:
         found[node][name] = []
@@ -131,7 +131,7 @@ def read(rows: str, opened: int = 0) -> TrafficBook:
             changed[name.replace(".", "-").ljust(12, "0") if name else ""] = SocketChanges(
                 tuple(listens), own, opened=opened
             )
-        book.take(node, TrafficReport(0.0, 5.0, 1.0, changed), NOW)
+        book.add_report(node, TrafficReport(0.0, 5.0, 1.0, changed), NOW)
     return book
 
 

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from backends.model import Attachment, Container, Link, LinkState
-from backends.traffic import book as books
-from backends.traffic.book import RECENT, TrafficBook
+from backends.traffic import connections as books
+from backends.traffic.connections import RECENT, ConnectionTable
 from backends.traffic.names import OutsideNames
 from backends.watcher.reports import Hello, SocketChanges, TrafficReport
 from tests.unit.traffic.swarm import NOW, network, read, said, swarm
@@ -74,13 +74,13 @@ def test_a_task_behind_a_virtual_address_is_named_where_its_end_was_seen() -> No
 def test_a_balancer_is_told_as_the_only_one_who_may_have_called() -> None:
     # GIVEN all but web opened no connection
     book = read(BALANCED)
-    book.take("one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): SocketChanges(opened=1)}), NOW)
+    book.add_report("one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): SocketChanges(opened=1)}), NOW)
     assert said(book.traffic(swarm(), NOW)) == {"web > db:80 vip back 0/1"}
     # WHEN db.2, on the same node, may have been it too
-    book.take("one", TrafficReport(0.0, 5.0, 1.0, {"db-2".ljust(12, "0"): SocketChanges(opened=1)}), NOW)
+    book.add_report("one", TrafficReport(0.0, 5.0, 1.0, {"db-2".ljust(12, "0"): SocketChanges(opened=1)}), NOW)
     # THEN nobody is named
     traffic = book.traffic(swarm(), NOW)
-    assert (traffic.flows, traffic.untold) == ((), 2)
+    assert (traffic.flows, traffic.unattributed) == ((), 2)
 
 
 def test_without_a_balancer_the_way_is_the_one_that_the_caller_takes() -> None:
@@ -146,10 +146,10 @@ def test_ports_on_the_loopback_are_marked() -> None:
 def test_connections_are_remembered_for_five_minutes() -> None:
     book = read(OPEN)
     # WHEN the container has ended
-    book.take("one", TrafficReport(0.0, 5.0, 1.0, {}, ("web-1".ljust(12, "0"),)), NOW + 5)
-    book.take("two", TrafficReport(0.0, 5.0, 1.0, {}, ("rr-1".ljust(12, "0"),)), NOW + 5)
+    book.add_report("one", TrafficReport(0.0, 5.0, 1.0, {}, ("web-1".ljust(12, "0"),)), NOW + 5)
+    book.add_report("two", TrafficReport(0.0, 5.0, 1.0, {}, ("rr-1".ljust(12, "0"),)), NOW + 5)
     assert said(book.traffic(swarm(), NOW + 5)) == {"web > rr:80 task back 0/1"}
-    book.take("two", TrafficReport(0.0, 5.0, 1.0), NOW + 6 + RECENT)
+    book.add_report("two", TrafficReport(0.0, 5.0, 1.0), NOW + 6 + RECENT)
     assert not book.traffic(swarm(), NOW + 6 + RECENT).flows
 
 
@@ -157,7 +157,7 @@ def test_nobody_is_said_to_be_silent_for_longer_than_is_remembered() -> None:
     book = read(OPEN)
     for at in range(0, 601, 60):
         for node in ("one", "two"):
-            book.take(node, TrafficReport(0.0, 5.0, 1.0), NOW + at)
+            book.add_report(node, TrafficReport(0.0, 5.0, 1.0), NOW + at)
     assert book.traffic(swarm(), NOW + 600).since == NOW + 600 - RECENT
 
 
@@ -167,26 +167,30 @@ def test_what_nobody_read_is_not_told() -> None:
     assert book.traffic(swarm(), NOW).since == NOW
     # WHEN an hour passes in which no page is open, and a thousand connections with it
     gone = (("tcp", "0601000A:D10A", "0901000A:0050"),)
-    book.take("one", TrafficReport(0.0, 5.0, 1.0, {web: SocketChanges(gone=gone, opened=1000, accepted=500)}), later)
+    book.add_report(
+        "one", TrafficReport(0.0, 5.0, 1.0, {web: SocketChanges(gone=gone, opened=1000, accepted=500)}), later
+    )
     # THEN it is read since now; what has gone is not of the last minutes, and what is not known is not counted
     traffic = book.traffic(swarm(), later)
-    assert (traffic.since, traffic.untold) == (later, 0)
+    assert (traffic.since, traffic.unattributed) == (later, 0)
     assert said(traffic) == {"web > rr:80 task back 1/1"}
-    book.take(
+    book.add_report(
         "two",
         TrafficReport(0.0, 5.0, 1.0, {"rr-1".ljust(12, "0"): SocketChanges(gone=(gone[0][:1] + gone[0][:0:-1],))}),
         later,
     )
-    book.take("two", TrafficReport(0.0, 5.0, 1.0), later + 11)
+    book.add_report("two", TrafficReport(0.0, 5.0, 1.0), later + 11)
     assert not book.traffic(swarm(), later + 11).flows
 
 
 def test_memory_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(books, "MOST", 10)
-    book = TrafficBook()
+    monkeypatch.setattr(books, "MAX_CLOSED", 10)
+    book = ConnectionTable()
     for now in range(40):
         row = ("tcp", f"0601000A:{40000 + now:04X}", "0901000A:0050", 6)
-        book.take("one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): SocketChanges(new=(row,))}), NOW + now)
+        book.add_report(
+            "one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): SocketChanges(new=(row,))}), NOW + now
+        )
     (flow,) = book.traffic(swarm(), NOW + 40).flows
     assert flow.recent < 25
 
@@ -196,24 +200,24 @@ def test_connections_that_only_kernels_counted() -> None:
     row = ("tcp", "0601000A:D10A", "0901000A:0050", 6)
     # WHEN three more were opened, one is seen and one was refused
     told = SocketChanges(new=(row,), opened=10, failed=1)
-    book.take("one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): told}), NOW + 5)
-    assert book.traffic(swarm(), NOW + 5).untold == 1
+    book.add_report("one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): told}), NOW + 5)
+    assert book.traffic(swarm(), NOW + 5).unattributed == 1
 
 
 def test_nodes_that_are_not_read() -> None:
-    book = TrafficBook()
-    book.begin("one", Hello("awk"))
-    book.begin("two", Hello("python", hidden=True))
+    book = ConnectionTable()
+    book.start_node("one", Hello("awk"))
+    book.start_node("two", Hello("python", hidden=True))
     missing = dict(book.traffic(swarm(), NOW).missing)
     assert "install python3" in missing["one"]
     assert "hidepid" in missing["two"]
 
 
 def test_byte_order_of_the_node() -> None:
-    book = TrafficBook()
-    book.begin("one", Hello("python", order="big"))
+    book = ConnectionTable()
+    book.start_node("one", Hello("python", order="big"))
     row = ("tcp", "0A000106:D10A", "0A000109:0050", 1)
-    book.take("one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): SocketChanges(new=(row,))}), NOW)
+    book.add_report("one", TrafficReport(0.0, 5.0, 1.0, {"web-1".ljust(12, "0"): SocketChanges(new=(row,))}), NOW)
     assert said(book.traffic(swarm(), NOW)) == {"web > rr:80 task back 1/1"}
 
 

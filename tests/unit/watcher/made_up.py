@@ -8,7 +8,7 @@ import sys
 from importlib.resources import files
 from pathlib import Path
 
-from backends.watcher.reports import Report, Wanted, read_report, write_wanted
+from backends.watcher.reports import WatcherMessage, WatchRequest, encode_request, read_report
 
 WAYS = {
     "python": [sys.executable, "-SE"],
@@ -85,7 +85,7 @@ class Node:
         self.write(self.proc / str(pid) / "stat", f"{pid} (a (b) c) {' '.join(fields)}\n")
         self.write(self.proc / str(pid) / "net/dev", net)
 
-    def read(self, way: str, wanted: Wanted | None = None) -> list[Report]:
+    def read(self, way: str, wanted: WatchRequest | None = None) -> list[WatcherMessage]:
         """What a program reports of this node at once."""
         name = "on_node.py" if way == "python" else "on_node.awk"
         source = files("backends.watcher").joinpath(name).read_text()
@@ -98,7 +98,7 @@ class Node:
         assert process.stdin is not None
         assert process.stdout is not None
         with process:
-            process.stdin.write(write_wanted(wanted or Wanted(load=1)) + b"\n")
+            process.stdin.write(encode_request(wanted or WatchRequest(load=1)) + b"\n")
             process.stdin.flush()
             reports = [read_report(process.stdout.readline())]
             while not reports[-1].load:

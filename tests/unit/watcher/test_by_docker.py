@@ -9,7 +9,7 @@ from typing import Any, cast
 import pytest
 
 from backends.model import Container
-from backends.watcher.by_docker import ALL, reports
+from backends.watcher.by_docker import READ_ALL_LIMIT, reports
 from backends.watcher.meter import Meter
 from backends.watcher.reports import LoadReport
 
@@ -36,7 +36,7 @@ class Node:
 
 async def test_of_many_those_on_screen_are_read_and_the_others_in_turns(monkeypatch: pytest.MonkeyPatch) -> None:
     node, meter = Node(monkeypatch, 1000, {"c900"}), Meter("docker")
-    loads = [meter.take(await anext(node.reports), node.now) for _ in range(10)]
+    loads = [meter.update(await anext(node.reports), node.now) for _ in range(10)]
     assert node.asked <= 22 + 2 * node.now
     assert loads[-1] is not None
     assert {id: one.cpu for id, one in loads[-1].containers.items()} == {f"c{n}": 50.0 for n in (900, *range(50))}
@@ -47,4 +47,4 @@ async def test_of_many_those_on_screen_are_read_and_the_others_in_turns(monkeypa
 
 
 async def test_a_script_gets_all(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert len((await anext(Node(monkeypatch, ALL + 1, None).reports)).changed) == ALL + 1
+    assert len((await anext(Node(monkeypatch, READ_ALL_LIMIT + 1, None).reports)).changed) == READ_ALL_LIMIT + 1

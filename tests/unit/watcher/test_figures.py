@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.watcher.reports import Counters, LoadReport, NodeCounters, Wanted
+from backends.watcher.reports import ContainerCounters, LoadReport, NodeCounters, WatchRequest
 from tests.unit.watcher.made_up import HERE, WAYS, Node
 
 A, B, C = ("0123456789ab" + "0" * 52, "b" * 64, "c" * 64)
@@ -14,7 +14,7 @@ GROUPS = ("docker/{}", "system.slice/docker-{}.scope", "user.slice/user-1000.sli
 
 
 def load(node: Node, way: str, **wanted: str) -> LoadReport:
-    report = node.read(way, Wanted(load=1, **wanted))[-1].load
+    report = node.read(way, WatchRequest(load=1, **wanted))[-1].load
     assert report is not None
     return report
 
@@ -34,7 +34,7 @@ def test_all_figures_wherever_the_engine_puts_its_containers(tmp_path: Path, way
     assert (hello.hello.cgroups, hello.hello.hidden) == (version, False)
     assert report.load is not None
     assert report.load.node == NodeCounters(4.0, 2, 1000 * 1024, 600 * 1024)
-    figures = Counters(
+    figures = ContainerCounters(
         cpu=5000000123 if version == 1 else 5000000000,
         memory=8000000,
         memory_limit=67108864,
@@ -137,7 +137,7 @@ def test_processes_of_a_container(tmp_path: Path) -> None:
     # AND one that ends while it is read
     node.process(43, "", 2)
     node.write(node.groups / f"docker/{A}/cgroup.procs", "41\n42\n43\n")
-    report = node.read("python", Wanted(load=1, processes=A[:12]))[1].processes
+    report = node.read("python", WatchRequest(load=1, processes=A[:12]))[1].processes
     assert report is not None
     assert report.of == A[:12]
     assert [(each.pid, each.user, each.cpu, each.command) for each in report.processes] == [

@@ -6,42 +6,47 @@ import pytest
 
 from backends.model.load import Load
 from backends.state.load import total
-from backends.watcher.history import LONG, MOST, SHORT, STEP, TOGETHER, LoadHistory
+from backends.watcher.history import LONG, MAX_PINNED, MAX_TOTAL_STEPS, SHORT, STEP, LoadHistory
 from backends.watcher.meter import Meter
-from backends.watcher.reports import Counters, LoadReport, NodeCounters
+from backends.watcher.reports import ContainerCounters, LoadReport, NodeCounters
 
 NOW = 1_700_000_000.0
 
 
-def report(at: float, busy: float = 0.0, gone: tuple[str, ...] = (), **changed: Counters) -> LoadReport:
+def report(at: float, busy: float = 0.0, gone: tuple[str, ...] = (), **changed: ContainerCounters) -> LoadReport:
     return LoadReport(at, 2.0, 0.4, NodeCounters(busy, 4, 1000, 400, 100, 5), dict(changed), gone)
 
 
 def test_load_is_what_counters_grew_by() -> None:
     meter = Meter("python")
-    assert meter.take(report(10.0, 5.0, a=Counters(1_000_000_000, 50, 100, 200.0, 10, 20, 30, 40, 3)), 1.0) is None
-    found = meter.take(report(12.0, 7.0, a=Counters(2_000_000_000, 95, 100, 200.0, 210, 420, 30, 1040, 4)), 3.0)
+    assert (
+        meter.update(report(10.0, 5.0, a=ContainerCounters(1_000_000_000, 50, 100, 200.0, 10, 20, 30, 40, 3)), 1.0)
+        is None
+    )
+    found = meter.update(
+        report(12.0, 7.0, a=ContainerCounters(2_000_000_000, 95, 100, 200.0, 210, 420, 30, 1040, 4)), 3.0
+    )
     assert found is not None
     assert found.containers == {"a": Load(50.0, 95, 100, 200.0, 100.0, 200.0, 0.0, 500.0, 4)}
-    assert (found.cpu, found.cores, found.short, found.disk_short) == (100.0, 4, ("a",), True)
+    assert (found.cpu, found.cores, found.short, found.disk_pressure) == (100.0, 4, ("a",), True)
 
 
 def test_a_container_that_is_not_in_a_report_did_nothing() -> None:
     meter = Meter("python")
-    meter.take(report(1.0, a=Counters(0, 5), b=Counters(0, 5)), 1.0)
-    meter.take(report(2.0, a=Counters(500_000_000, 5)), 2.0)
-    found = meter.take(report(3.0), 3.0)
+    meter.update(report(1.0, a=ContainerCounters(0, 5), b=ContainerCounters(0, 5)), 1.0)
+    meter.update(report(2.0, a=ContainerCounters(500_000_000, 5)), 2.0)
+    found = meter.update(report(3.0), 3.0)
     assert found is not None
     assert {id: (one.cpu, one.memory) for id, one in found.containers.items()} == {"a": (0.0, 5), "b": (0.0, 5)}
-    gone = meter.take(report(4.0, gone=("a",)), 4.0)
+    gone = meter.update(report(4.0, gone=("a",)), 4.0)
     assert gone is not None
     assert set(gone.containers) == {"b"}
 
 
 def test_hidden_network_figures_are_not_known_instead_of_none() -> None:
     meter = Meter("python", hidden=True)
-    meter.take(report(1.0, a=Counters(0, 5), b=Counters(0, 5)), 1.0)
-    found = meter.take(report(2.0, a=Counters(5, 5)), 2.0)
+    meter.update(report(1.0, a=ContainerCounters(0, 5), b=ContainerCounters(0, 5)), 1.0)
+    found = meter.update(report(2.0, a=ContainerCounters(5, 5)), 2.0)
     assert found is not None
     assert {one.network < 0 for one in found.containers.values()} == {True}
     assert total(found.containers.values()).received < 0
@@ -50,8 +55,8 @@ def test_hidden_network_figures_are_not_known_instead_of_none() -> None:
 
 def test_a_container_that_started_anew_has_no_negative_load() -> None:
     meter = Meter("python")
-    meter.take(report(1.0, a=Counters(9_000_000_000, 5, received=900)), 1.0)
-    found = meter.take(report(2.0, a=Counters(1_000_000, 5, received=3)), 2.0)
+    meter.update(report(1.0, a=ContainerCounters(9_000_000_000, 5, received=900)), 1.0)
+    found = meter.update(report(2.0, a=ContainerCounters(1_000_000, 5, received=3)), 2.0)
     assert found is not None
     assert found.containers["a"] == Load(0.0, 5)
 
@@ -59,7 +64,9 @@ def test_a_container_that_started_anew_has_no_negative_load() -> None:
 def test_waiting_for_the_cpu_limit_is_told_once_it_lasts() -> None:
     meter, found = Meter("python"), None
     for at in range(1, 12):
-        found = meter.take(report(float(at), a=Counters(at, 5, periods=10 * at, throttled=5 * at)), float(at))
+        found = meter.update(
+            report(float(at), a=ContainerCounters(at, 5, periods=10 * at, throttled=5 * at)), float(at)
+        )
         if at == 2:
             assert found is not None
             assert found.containers["a"].throttled == 0.5
@@ -69,7 +76,7 @@ def test_waiting_for_the_cpu_limit_is_told_once_it_lasts() -> None:
 
 def test_the_history_is_short_but_for_what_is_looked_at() -> None:
     history = LoadHistory()
-    history.keep(frozenset({"seen"}))
+    history.pin(frozenset({"seen"}))
     for number in range(2 * LONG):
         at = NOW + number * STEP
         history.add("node", {"seen": Load(float(number)), "other": Load(float(number), 7, sent=3.0)}, at)
@@ -80,12 +87,12 @@ def test_the_history_is_short_but_for_what_is_looked_at() -> None:
         assert past[-1].cpu == pytest.approx(2 * LONG - 1, rel=1 / 128)
     assert history.of("other")[-1] == Load(past[-1].cpu, 7, sent=3.0)
     # WHEN one is looked at that was not THEN what is known of it is the beginning
-    history.keep(frozenset({"other"}))
+    history.pin(frozenset({"other"}))
     history.add("node", {"seen": Load(), "other": Load(1.0), "new": Load(5.0)}, at + STEP)
     assert [one.cpu for one in history.of("other")] == [*(one.cpu for one in past), 1.0]
     assert history.of("new") == [Load(5.0)]
     # WHEN enough others were looked at since THEN no more is kept of it than of any
-    history.keep(frozenset(map(str, range(MOST))))
+    history.pin(frozenset(map(str, range(MAX_PINNED))))
     history.add("node", {"seen": Load()}, at + 2 * STEP)
     assert len(history.of("seen")) == SHORT
     # AND nothing of what has gone
@@ -95,7 +102,7 @@ def test_the_history_is_short_but_for_what_is_looked_at() -> None:
 
 
 def test_the_history_of_many_containers_is_shorter() -> None:
-    history, loads = LoadHistory(), dict.fromkeys(map(str, range(TOGETHER // 4)), Load())
+    history, loads = LoadHistory(), dict.fromkeys(map(str, range(MAX_TOTAL_STEPS // 4)), Load())
     for number in range(8):
         history.add("node", loads, NOW + number * STEP)
     assert 4 <= len(history.of("1")) <= 5
@@ -107,7 +114,7 @@ def test_a_step_of_the_history_is_always_as_long() -> None:
         # GIVEN readings far apart, as nobody looks, and then often; one is on screen from then on
         for steps, cpu in ((0, 10.0), (3, 50.0)):
             history.add("node", {"seen": Load(cpu)}, NOW + steps * STEP)
-        history.keep(names)
+        history.pin(names)
         for steps, cpu in ((4, 1.0), (4.2, 4.0), (4.8, 2.0), (5, 3.0)):
             history.add("node", {"seen": Load(cpu)}, NOW + steps * STEP)
         # THEN each step has one value, the highest
@@ -119,7 +126,7 @@ def test_a_step_of_the_history_is_always_as_long() -> None:
 def test_a_graph_begins_anew_with_its_container_and_loses_no_peak_to_others(kept: tuple[str, ...]) -> None:
     history = LoadHistory()
     history.add("node", {"seen": Load(8.0)}, NOW)
-    history.keep(kept)
+    history.pin(kept)
     # WHEN another one comes within the same step
     history.add("node", {"new": Load(3.0), "seen": Load(1.0)}, NOW + 2)
     assert [one.cpu for one in history.of("seen")] == [8.0]

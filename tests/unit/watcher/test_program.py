@@ -16,7 +16,15 @@ from typing import Any
 import pytest
 
 from backends.watcher import program
-from backends.watcher.reports import Hello, LoadReport, Report, SocketChanges, Wanted, read_report, write_wanted
+from backends.watcher.reports import (
+    Hello,
+    LoadReport,
+    SocketChanges,
+    WatcherMessage,
+    WatchRequest,
+    encode_request,
+    read_report,
+)
 
 SHELLS = [shell for shell in ("bash", "dash", "busybox", "fish", "tcsh") if shutil.which(shell)]
 #: What the program needs where there is no Python.
@@ -34,10 +42,10 @@ class Running:
 
     def want(self, **wanted: Any) -> None:
         """Tells it what is wanted."""
-        self.input.write(write_wanted(Wanted(**wanted)) + b"\n")
+        self.input.write(encode_request(WatchRequest(**wanted)) + b"\n")
         self.input.flush()
 
-    def next(self) -> Report:
+    def next(self) -> WatcherMessage:
         """The next line."""
         return read_report(self.output.readline())
 

@@ -16,7 +16,7 @@ from backends.model import Changes, Container, EngineInfo, Link, LinkState, Snap
 from backends.model.load import NodeLoad
 from backends.state.store import Store
 from backends.watcher import watchers
-from backends.watcher.reports import Counters, Hello, LoadReport, NodeCounters, Report, Wanted
+from backends.watcher.reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage, WatchRequest
 from backends.watcher.watchers import Watchers
 
 
@@ -25,17 +25,17 @@ class Program:
 
     def __init__(self) -> None:
         self.lines: asyncio.Queue[bytes] = asyncio.Queue()
-        self.told: list[Wanted] = []
+        self.told: list[WatchRequest] = []
         self.closed = False
 
     def say(self, **report: Any) -> None:
-        self.lines.put_nowait(msgspec.json.encode(Report(**report)) + b"\n")
+        self.lines.put_nowait(msgspec.json.encode(WatcherMessage(**report)) + b"\n")
 
     async def read(self) -> bytes:
         return await self.lines.get()
 
     async def write(self, data: bytes) -> None:
-        self.told += [msgspec.json.decode(row, type=Wanted) for row in data.split(b"\n") if row.startswith(b"{")]
+        self.told += [msgspec.json.decode(row, type=WatchRequest) for row in data.split(b"\n") if row.startswith(b"{")]
 
     async def close(self) -> None:
         self.closed = True
@@ -85,7 +85,7 @@ async def until(met: Callable[[], object]) -> None:
 
 
 def figures(at: float, cpu: int) -> LoadReport:
-    return LoadReport(at, 2.0, 0.1, NodeCounters(at, 2, 100, 50), {"a" * 12: Counters(cpu, 9)})
+    return LoadReport(at, 2.0, 0.1, NodeCounters(at, 2, 100, 50), {"a" * 12: ContainerCounters(cpu, 9)})
 
 
 async def test_nodes_are_read_often_while_their_figures_are_on_screen() -> None:
@@ -119,7 +119,7 @@ async def test_a_node_that_connects_is_read_after_the_others_had_time_to(monkeyp
     links = {"late": Link(endpoint="", state=LinkState.LIVE)}
     nodes.store.snapshot = replace(nodes.store.snapshot, links=links, nodes=dict.fromkeys(("far", "late")))
     began = asyncio.get_running_loop().time()
-    nodes.store.tell(Changes(links=True))
+    nodes.store.notify(Changes(links=True))
     made.watch(Interest(load=True))  # as each row does that comes under the cursor meanwhile
     await until(lambda: "late" in nodes.started)
     assert asyncio.get_running_loop().time() - began >= 0.2
@@ -127,14 +127,14 @@ async def test_a_node_that_connects_is_read_after_the_others_had_time_to(monkeyp
 
 
 async def test_figures_wait_for_keys_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_QUIET", 60.0)
-    monkeypatch.setattr(watchers, "_HELD", 0.3)
+    monkeypatch.setattr(watchers, "_KEY_DELAY", 60.0)
+    monkeypatch.setattr(watchers, "_MAX_DELAY", 0.3)
     nodes = Nodes()
     made = nodes.watchers()
     made.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     began = asyncio.get_running_loop().time()
-    made.key_came()
+    made.on_key()
     program = nodes.started[""]
     program.say(hello=Hello("python"))
     program.say(load=figures(1.0, 0))
@@ -169,7 +169,7 @@ async def test_nothing_is_told_of_a_node_that_has_left() -> None:
     await until(lambda: "far" in nodes.store.snapshot.load)
     # WHEN it leaves the swarm
     nodes.store.snapshot = replace(nodes.store.snapshot, links={})
-    nodes.store.tell(Changes(links=True))
+    nodes.store.notify(Changes(links=True))
     # THEN its last figures do not stay, nor why its connections were not read
     await until(lambda: "far" not in nodes.store.snapshot.load)
     assert not made.traffic.traffic(nodes.store.snapshot, 1.0).missing
@@ -177,7 +177,7 @@ async def test_nothing_is_told_of_a_node_that_has_left() -> None:
 
 
 async def test_without_a_shell_docker_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_AGAIN", 0.0)
+    monkeypatch.setattr(watchers, "_FALLBACK_PERIOD", 0.0)
     nodes = Nodes()
     nodes.refuses = True
     made = nodes.watchers()
@@ -230,7 +230,7 @@ async def test_a_figure_that_nobody_understands_takes_no_other_away() -> None:
 
 
 async def test_a_node_is_read_as_soon_as_its_connection_is_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_PAUSE", 1000.0)
+    monkeypatch.setattr(watchers, "_RETRY_DELAY", 1000.0)
     nodes = Nodes()
     made = nodes.watchers()
     made.watch(Interest(load=True))
@@ -242,7 +242,7 @@ async def test_a_node_is_read_as_soon_as_its_connection_is_back(monkeypatch: pyt
     # WHEN its connection changes
     links = {**nodes.store.snapshot.links, "far": Link(endpoint="", state=LinkState.LIVE)}
     nodes.store.snapshot = replace(nodes.store.snapshot, links=links)
-    nodes.store.tell(Changes(links=True))
+    nodes.store.notify(Changes(links=True))
     await until(lambda: nodes.started["far"] is not first)
     # AND it is told where its engine keeps its files
     engines = {"far": EngineInfo(id="f", root_dir="/data")}
@@ -253,8 +253,8 @@ async def test_a_node_is_read_as_soon_as_its_connection_is_back(monkeypatch: pyt
 
 
 async def test_a_program_that_hangs_is_started_again_and_its_old_figures_go(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_PATIENCE", 0.3)
-    monkeypatch.setattr(watchers, "_PAUSE", 0.01)
+    monkeypatch.setattr(watchers, "_TIMEOUT", 0.3)
+    monkeypatch.setattr(watchers, "_RETRY_DELAY", 0.01)
     monkeypatch.setattr(watchers, "LOAD", 0.01)
     nodes = Nodes()
     made = nodes.watchers()

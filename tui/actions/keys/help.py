@@ -18,7 +18,7 @@ _GAP = 2
 #: Cells that the keys of a group take at least, and at most before they push their text.
 _KEY, _WIDEST_KEY = 9, 14
 #: Signs need no more than this.
-_SIGN = 2
+_SYMBOL_WIDTH = 2
 _HEADING = "accent bold"
 
 
@@ -36,16 +36,16 @@ def help_page(
     words = search.lower().split()
     groups = help_groups(keymap, context, kind=kind, ascii=ascii, fold=not words)
     if words:
-        return _found(groups, words, width)
+        return _search_results(groups, words, width)
     note = " is focused, so its keys come first. Dimmed ones do not apply now, and say why."
-    head = wrap_line(((title(context.place.view), "bold"), (note, "muted")), width)
+    head = wrap_line(((title(context.location.view), "bold"), (note, "muted")), width)
     count = max(1, min(4, (width + _GAP) // (_COLUMN + _GAP)))
     column = (width - _GAP * (count - 1)) // count
     stacks = _spread([_block(group, column) for group in groups], count)
-    return (*head, BLANK, *_beside(stacks, column))
+    return (*head, BLANK, *_side_by_side(stacks, column))
 
 
-def _beside(stacks: Sequence[list[Line]], column: int) -> list[Line]:
+def _side_by_side(stacks: Sequence[list[Line]], column: int) -> list[Line]:
     rows: list[Line] = []
     for at in range(max(len(stack) for stack in stacks)):
         row: list[tuple[str, str]] = []
@@ -70,7 +70,9 @@ def _block(group: HelpGroup, width: int) -> list[Line]:
 
 def _key_width(group: HelpGroup) -> int:
     longest = max(len(row.key) for row in group.rows)
-    return _SIGN if longest == 1 and group.rows[0].style != "strong bold" else max(_KEY, min(_WIDEST_KEY, longest))
+    return (
+        _SYMBOL_WIDTH if longest == 1 and group.rows[0].style != "strong bold" else max(_KEY, min(_WIDEST_KEY, longest))
+    )
 
 
 def _lines(row: HelpRow, text: str, width: int, key_width: int) -> list[Line]:
@@ -105,17 +107,17 @@ def _fill(blocks: Sequence[list[Line]], height: int) -> list[list[Line]]:
     return stacks
 
 
-def _found(groups: Sequence[HelpGroup], words: Sequence[str], width: int) -> tuple[Line, ...]:
+def _search_results(groups: Sequence[HelpGroup], words: Sequence[str], width: int) -> tuple[Line, ...]:
     rows: list[Line] = []
     for group in groups:
-        hits = [row for row in group.rows if _has(group, row, words)]
+        hits = [row for row in group.rows if _matches(group, row, words)]
         if not hits:
             continue
         rows += [BLANK] if rows else []
         rows.append(((group.title, _HEADING),))
         for row in hits:
-            said = row.sentence or row.text
-            text = f"{said}  {row.extra}" if row.extra and row.sentence else said
+            description = row.message or row.text
+            text = f"{description}  {row.extra}" if row.extra and row.message else description
             rows += _lines(row, text, width, _key_width(group))
     if rows:
         return tuple(rows)
@@ -123,6 +125,6 @@ def _found(groups: Sequence[HelpGroup], words: Sequence[str], width: int) -> tup
     return (none, (("esc", "strong bold"), (" shows all again", "muted")))
 
 
-def _has(group: HelpGroup, row: HelpRow, words: Sequence[str]) -> bool:
-    text = f"{group.title} {row.key} {row.text} {row.sentence} {row.extra}".lower()
+def _matches(group: HelpGroup, row: HelpRow, words: Sequence[str]) -> bool:
+    text = f"{group.title} {row.key} {row.text} {row.message} {row.extra}".lower()
     return all(word in text for word in words)

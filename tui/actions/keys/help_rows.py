@@ -6,16 +6,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from backends.model import Kind
-from tui.actions.keys.keymap import Keymap, verdict
-from tui.actions.keys.names import display, normal
-from tui.actions.keys.own import MODES, ONLY_TYPED, THROUGH, is_typed
+from tui.actions.keys.keymap import Keymap, availability
+from tui.actions.keys.modes import GLOBAL_ACTIONS, INPUT_ONLY_VIEWS, MODES, is_typed
+from tui.actions.keys.names import display, normalize_key
 from tui.actions.line.filter import EXAMPLES
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import title
 from tui.look.symbols import SYMBOLS
 
 #: Signs of the design's table, with their colour and what they mean.
-SIGNS: tuple[tuple[str, str, str], ...] = (
+LEGEND: tuple[tuple[str, str, str], ...] = (
     ("ok", "ok", "running, healthy, ready"),
     ("changing", "chg", "changing: starting, updating"),
     ("look", "warn", "look: pending, filling, stale"),
@@ -57,7 +57,7 @@ FOLDS: tuple[tuple[tuple[str, ...], str], ...] = (
     (("reach.story-down", "reach.story-up"), "scroll down, up"),
 )
 #: Keys shown of a row of two actions or more.
-_SHOWN = 4
+_MAX_KEYS = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,7 @@ class HelpRow:
     key: str
     text: str
     applies: Applies = True
-    sentence: str = ""
+    message: str = ""
     """The whole sentence, shown while searching."""
     extra: str = ""
     """The words at ``:`` that do the same, with what they take."""
@@ -93,47 +93,47 @@ def help_groups(
 ) -> tuple[HelpGroup, ...]:
     """All groups for the place in ``context`` (the one that help was asked in), the focused list's own first.
     ``fold`` lets actions that belong together share a row."""
-    view = context.place.view
-    here = _not_hidden(keymap, view, keymap.here(view=view, kind=kind))
+    view = context.location.view
+    visible = _unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))
     # On a page its own keys come first; on a list all that is done to its rows.
-    own = [action for action in here if action.heading == "Page"] + [a for a in here if a.heading == "Object"]
+    own = [action for action in visible if action.heading == "Page"] + [a for a in visible if a.heading == "Object"]
     groups = [*_modes(keymap, context, fold), HelpGroup(title(view), _rows(own, context, fold))]
     for name in ("Everywhere", "Views", "Panes", "List", "Program"):
-        groups.append(HelpGroup(name, _rows([action for action in here if action.heading == name], context, fold)))
-    if view not in ONLY_TYPED:
+        groups.append(HelpGroup(name, _rows([action for action in visible if action.heading == name], context, fold)))
+    if view not in INPUT_ONLY_VIEWS:
         groups.append(HelpGroup("Filter", tuple(HelpRow(example, meaning) for example, meaning in EXAMPLES)))
         groups.append(HelpGroup("Shell", tuple(HelpRow(key, text) for key, text in SHELL_KEYS)))
-    signs = tuple(HelpRow(SYMBOLS[name][ascii], text, style=style) for name, style, text in SIGNS)
+    signs = tuple(HelpRow(SYMBOLS[name][ascii], text, style=style) for name, style, text in LEGEND)
     groups.append(HelpGroup("Signs", signs))
     return tuple(group for group in groups if group.rows)
 
 
 def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup]:
     """Makes a group for each heading of the page's own modes."""
-    found: dict[str, list[ActionSpec]] = {}
-    actions = keymap.own.of_view(context.place.view)
+    by_heading: dict[str, list[ActionSpec]] = {}
+    actions = keymap.own.of_view(context.location.view)
     for action in actions:
-        found.setdefault(MODES[action.mode].title, []).append(action)
-    groups = [HelpGroup(heading, _rows(members, context, fold)) for heading, members in found.items()]
+        by_heading.setdefault(MODES[action.mode].title, []).append(action)
+    groups = [HelpGroup(heading, _rows(members, context, fold)) for heading, members in by_heading.items()]
     if any(MODES[action.mode].typed for action in actions):
         groups.append(HelpGroup("Typing", tuple(HelpRow(key, text) for key, text in TYPING_KEYS)))
     return groups
 
 
-def _not_hidden(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
+def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
     """Actions with those of their keys that the page of a view leaves to them."""
-    if view in ONLY_TYPED:
-        kept = [action for action in actions if action.id in THROUGH or action.id == "back"]
+    if view in INPUT_ONLY_VIEWS:
+        kept = [action for action in actions if action.id in GLOBAL_ACTIONS or action.id == "back"]
         return [replace(action, keys=tuple(key for key in action.keys if not is_typed(key))) for action in kept]
-    taken = {normal(key) for own in keymap.own.of_view(view) if MODES[own.mode].hides for key in own.keys}
-    found = []
+    taken = {normalize_key(key) for own in keymap.own.of_view(view) if MODES[own.mode].hides for key in own.keys}
+    visible = []
     for action in actions:
-        keys = tuple(key for key in action.keys if normal(key) not in taken)
+        keys = tuple(key for key in action.keys if normalize_key(key) not in taken)
         if keys or not action.keys:
-            found.append(action if keys == action.keys else replace(action, keys=keys))
+            visible.append(action if keys == action.keys else replace(action, keys=keys))
         elif action.verb:
-            found.append(replace(action, keys=()))
-    return found
+            visible.append(replace(action, keys=()))
+    return visible
 
 
 def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> tuple[HelpRow, ...]:
@@ -149,7 +149,7 @@ def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> 
         done |= {member.id for member in members}
         if len(members) > 1:
             rows.append(HelpRow(_keys(members), text))
-        elif not _only_a_word(action):
+        elif not _is_redundant_verb(action):
             rows.append(_row(action, context))
     return tuple(rows)
 
@@ -164,7 +164,7 @@ def _fold_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[Ac
         columns = ", ".join(one.title.removeprefix("sort by ") for one in sorts)
         return sorts, f"sort by {columns}"
     together = [one for one in actions if one.shared and one.shared == action.shared and one.mode == action.mode]
-    if len(together) > _SHOWN:
+    if len(together) > _MAX_KEYS:
         return together, action.shared
     for ids, text in FOLDS:
         if action.id in ids:
@@ -174,21 +174,23 @@ def _fold_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[Ac
 
 def _keys(members: Sequence[ActionSpec]) -> str:
     """``j k ↓ ↑``: the first keys of all, then the second ones; ``1 … 9`` of a row of keys."""
-    if len(members) > _SHOWN:
+    if len(members) > _MAX_KEYS:
         if members[0].id.startswith("sort."):
             return "shift+…"
         return f"{display(members[0].keys[0])} … {display(members[-1].keys[0])}"
     ranks = max(len(member.keys) for member in members)
     keys = [display(member.keys[at]) for at in range(ranks) for member in members if at < len(member.keys)]
-    return " ".join(keys[: max(_SHOWN, len(members))])
+    return " ".join(keys[: max(_MAX_KEYS, len(members))])
 
 
-def _only_a_word(action: ActionSpec) -> bool:
+def _is_redundant_verb(action: ActionSpec) -> bool:
     """Views behind ``0`` and ``:sort``, which the keys beside them do as well."""
     return not action.keys and (action.id.startswith("view.") or action.id == "sort.by")
 
 
 def _row(action: ActionSpec, context: ActionContext) -> HelpRow:
     keys = " ".join(dict.fromkeys(display(key) for key in action.keys)) or f":{action.verb}"
-    words = " ".join(f":{word}" for word in (action.verb, *action.aliases) if word)
-    return HelpRow(keys, action.title, verdict(action, context), action.help, f"{words} {action.arguments}".strip())
+    commands = " ".join(f":{word}" for word in (action.verb, *action.aliases) if word)
+    return HelpRow(
+        keys, action.title, availability(action, context), action.help, f"{commands} {action.arguments}".strip()
+    )

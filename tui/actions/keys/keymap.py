@@ -10,8 +10,8 @@ from msgspec import Struct
 
 from backends.model import Kind
 from backends.state.wording import listing
-from tui.actions.keys.names import display, normal, parse_key
-from tui.actions.keys.own import MODES, THROUGH, OwnKeys, is_typed, meet
+from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, ModeKeys, is_typed, modes_overlap
+from tui.actions.keys.names import display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
 from tui.actions.line.near import nearest
 from tui.actions.objects import name_of
@@ -22,12 +22,12 @@ from tui.actions.views import LIST_IDS, VIEWS, title
 _NOUNS = frozenset(map(str, Kind))
 _PROJECT = frozenset({Kind.PROJECT})
 #: Kinds of rows that are named one by one.
-_MOST = 4
+_MAX_KINDS = 4
 #: Cells that the answer to a key may take.
-_ROOM = 76
+_MAX_HINT_WIDTH = 76
 
 
-class Clash(Struct, frozen=True):
+class KeyConflict(Struct, frozen=True):
     """Two actions that want one key in one view, or a key that cannot be used."""
 
     where: str
@@ -36,12 +36,12 @@ class Clash(Struct, frozen=True):
     """One sentence."""
 
 
-def verdict(action: ActionSpec, context: ActionContext) -> Applies:
+def availability(action: ActionSpec, context: ActionContext) -> Applies:
     """Tells whether an action applies now: ``True``, or the sentence part that says why not. The one place that
     refuses changes in a read-only session, and that keeps an action for one object from several."""
     targets = context.targets if action.kinds else ()
     if action.kinds and not targets:
-        return context.nothing
+        return context.no_target_reason
     other = next((target for target in targets if target.kind not in action.kinds), None)
     if other is not None:
         return f"not for a {other.kind.value}"
@@ -52,10 +52,10 @@ def verdict(action: ActionSpec, context: ActionContext) -> Applies:
     if len(targets) < 2:
         return action.when(context)
     for target in targets:
-        answer = action.when(replace(context, targets=(target,)))
-        if answer is not True:
+        result = action.when(replace(context, targets=(target,)))
+        if result is not True:
             name = name_of(context.snapshot, target)
-            return answer if name in str(answer) else f"{name}: {answer}"
+            return result if name in str(result) else f"{name}: {result}"
     return True
 
 
@@ -63,8 +63,8 @@ def shown_in(action: ActionSpec, view: str) -> bool:
     """Tells whether an action belongs to a view: it names the view or none, and the view has rows of its kinds."""
     if action.views and view not in action.views:
         return False
-    known = VIEWS.get(view)
-    return not action.kinds or known is None or bool(action.kinds & known.kinds)
+    spec = VIEWS.get(view)
+    return not action.kinds or spec is None or bool(action.kinds & spec.kinds)
 
 
 class Keymap:
@@ -83,43 +83,51 @@ class Keymap:
         self.aliases = aliases or {}
         """The user's own words at ``:``, each with the line that it stands for."""
         self.preset = preset if preset in PRESETS else "k9s"
-        self.clashes: list[Clash] = []
+        self.clashes: list[KeyConflict] = []
         defaults = tuple(actions)
-        given = {**PRESETS[self.preset], **(overrides or {})}
+        bindings = {**PRESETS[self.preset], **(overrides or {})}
         if preset not in PRESETS:
-            self.clashes.append(Clash("preset", f"There is no keymap {preset}; the keymaps are {', '.join(PRESETS)}."))
-        self.actions, found = _without_clashes(defaults, given)
-        self.clashes += found
+            self.clashes.append(
+                KeyConflict("preset", f"There is no keymap {preset}; the keymaps are {', '.join(PRESETS)}.")
+            )
+        self.actions, conflicts = _apply_bindings(defaults, bindings)
+        self.clashes += conflicts
         self._views: dict[str, dict[str, tuple[ActionSpec, ...]]] = {}
-        self.own = OwnKeys(self.actions)
+        self.own = ModeKeys(self.actions)
         """The keys that pages take before all others."""
-        self._through = {normal(key) for a in self.actions if a.id in THROUGH for key in a.keys if not is_typed(key)}
+        self._global_keys = {
+            normalize_key(key) for a in self.actions if a.id in GLOBAL_ACTIONS for key in a.keys if not is_typed(key)
+        }
 
-    def goes_through(self, key: str) -> bool:
+    def is_global(self, key: str) -> bool:
         """Tells whether no page can take a key: it quits, opens the palette or help, even while typing."""
-        return normal(key) in self._through
+        return normalize_key(key) in self._global_keys
 
-    def does(self, key: str, action_id: str) -> bool:
+    def is_bound_to(self, key: str, action_id: str) -> bool:
         """Tells whether a key (a Textual name) is bound to an action."""
         action = self.by_id(action_id)
-        return action is not None and normal(key) in map(normal, action.keys)
+        return action is not None and normalize_key(key) in map(normalize_key, action.keys)
 
     def resolve(self, key: str, *, view: str, kind: Kind | None = None, pane: str = "list") -> ActionSpec | None:
         """The action of a key (a Textual name) with ``view`` shown, ``pane`` focused and a row of ``kind``
         under its cursor."""
-        found = [action for action in self._of(view).get(normal(key), ()) if not action.panes or pane in action.panes]
-        for action in found:
+        candidates = [
+            action
+            for action in self._bindings(view).get(normalize_key(key), ())
+            if not action.panes or pane in action.panes
+        ]
+        for action in candidates:
             if not action.kinds or kind in action.kinds:
                 return action
         # Without a row the key still means something here: its verdict says that there is no row.
-        return found[0] if found and kind is None else None
+        return candidates[0] if candidates and kind is None else None
 
-    def elsewhere(self, key: str, *, view: str, kind: Kind | None = None) -> str:
+    def unbound_hint(self, key: str, *, view: str, kind: Kind | None = None) -> str:
         """Why a key that has no action there does nothing, in a few words: what it does to other rows, in other lists,
         and the docker command that does it here."""
         groups, sorts = dict[str, list[ActionSpec]](), False
         for action in self.actions:
-            if action.mode or normal(key) not in map(normal, action.keys):
+            if action.mode or normalize_key(key) not in map(normalize_key, action.keys):
                 continue
             if action.kinds == _PROJECT:
                 continue  # a swarm has none
@@ -134,14 +142,16 @@ class Keymap:
             if sorts:
                 return f"{display(key)} sorts other lists; {self.key('sort.next')} goes through the columns here"
             return f"{display(key)} does nothing here; {self.key('help')} lists the keys"
-        most = max(map(len, groups.values()))
-        said = "; ".join(dict.fromkeys(_only(key, name, g, kind) for name, g in groups.items() if len(g) == most))
-        if len(said) < _ROOM:
-            return said
+        largest = max(map(len, groups.values()))
+        hint = "; ".join(
+            dict.fromkeys(_restriction_hint(key, name, g, kind) for name, g in groups.items() if len(g) == largest)
+        )
+        if len(hint) < _MAX_HINT_WIDTH:
+            return hint
         kinds = {one for found in groups.values() for action in found for one in action.kinds}
         return f"{display(key)}: only for {listing([f'{one.value}s' for one in Kind if one in kinds], 6)}"
 
-    def here(self, *, view: str, kind: Kind | None = None, pane: str = "list") -> tuple[ActionSpec, ...]:
+    def actions_in(self, *, view: str, kind: Kind | None = None, pane: str = "list") -> tuple[ActionSpec, ...]:
         """All actions with a place there, in the order of the registry; without a row (``kind`` ``None``)
         those of any kind that may stand in the view."""
         return tuple(
@@ -164,40 +174,40 @@ class Keymap:
         """The action of that id, with its keys as they are now."""
         return next((action for action in self.actions if action.id == action_id), None)
 
-    def _of(self, view: str) -> dict[str, tuple[ActionSpec, ...]]:
-        known = self._views.get(view)
-        if known is None:
+    def _bindings(self, view: str) -> dict[str, tuple[ActionSpec, ...]]:
+        bindings = self._views.get(view)
+        if bindings is None:
             table: dict[str, list[ActionSpec]] = {}
             for action in self.actions:
                 if not action.mode and shown_in(action, view):
                     for key in action.keys:
-                        table.setdefault(normal(key), []).append(action)
+                        table.setdefault(normalize_key(key), []).append(action)
             # An action that asks for a kind or a pane is the more exact answer.
-            known = {
-                key: tuple(sorted(found, key=lambda action: (not action.kinds, not action.panes)))
-                for key, found in table.items()
+            bindings = {
+                key: tuple(sorted(actions, key=lambda action: (not action.kinds, not action.panes)))
+                for key, actions in table.items()
             }
-            self._views[view] = known
-        return known
+            self._views[view] = bindings
+        return bindings
 
 
-def _only(key: str, name: str, actions: Sequence[ActionSpec], kind: Kind | None) -> str:
+def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: Kind | None) -> str:
     """Says which kinds the actions of a name are for, where they do not apply to rows of ``kind``."""
     what = min((action.title for action in actions), key=len)
     if not all(what in action.title for action in actions):
         what = display(key)
-    if typed := _typed(name, kind):
+    if typed := _docker_equivalent(name, kind):
         return f"{what}: no key does that here; :{typed} does"
     kinds = frozenset[Kind]().union(*(action.kinds for action in actions))
     if kinds and kind not in kinds:
-        if len(kinds) > _MOST:
+        if len(kinds) > _MAX_KINDS:
             return f"{what}: not for {f'{kind.value}s' if kind is not None else 'what is listed here'}"
         return f"{what}: only for {listing([f'{one.value}s' for one in Kind if one in kinds])}"
     views = frozenset[str]().union(*(action.views for action in actions))
     return f"{what}: only in {listing([title(one) for one in VIEWS if one in views & LIST_IDS])}"
 
 
-def _typed(name: str, kind: Kind | None) -> str:
+def _docker_equivalent(name: str, kind: Kind | None) -> str:
     """The docker command that does to a kind of objects what the actions of a name do to others; empty where there is
     none."""
     verb = {"remove": "rm", "new": "create"}.get(name)
@@ -208,58 +218,58 @@ def _typed(name: str, kind: Kind | None) -> str:
     return f"docker {kind.value} {verb}" if verb_named(kind.value, verb) else ""
 
 
-def _without_clashes(
-    defaults: tuple[ActionSpec, ...], given: Mapping[str, Sequence[str]]
-) -> tuple[tuple[ActionSpec, ...], list[Clash]]:
+def _apply_bindings(
+    defaults: tuple[ActionSpec, ...], bindings: Mapping[str, Sequence[str]]
+) -> tuple[tuple[ActionSpec, ...], list[KeyConflict]]:
     """The actions with their new keys; what is no key, names no action or clashes is left out and said."""
-    problems: list[Clash] = []
-    wanted: dict[str, tuple[tuple[str, ...], frozenset[str]]] = {}
-    for name, written in given.items():
+    problems: list[KeyConflict] = []
+    requested: dict[str, tuple[tuple[str, ...], frozenset[str]]] = {}
+    for name, written in bindings.items():
         exact = frozenset(action.id for action in defaults if action.id == name)
         members = exact or frozenset(action.id for action in defaults if action.id.startswith(f"{name}."))
         if not members:
             near = nearest(name, (action.id for action in defaults))
-            problems.append(Clash(name, f"There is no action {name}.{near}"))
+            problems.append(KeyConflict(name, f"There is no action {name}.{near}"))
             continue
         try:
-            wanted[name] = (tuple(dict.fromkeys(parse_key(key) for key in written)), members)
+            requested[name] = (tuple(dict.fromkeys(parse_key(key) for key in written)), members)
         except ValueError as error:
-            problems.append(Clash(name, f"{error}."))
+            problems.append(KeyConflict(name, f"{error}."))
             continue
-        refused = _not_there(wanted[name][0], [action for action in defaults if action.id in members])
+        refused = _mode_key_error(requested[name][0], [action for action in defaults if action.id in members])
         if refused:
-            del wanted[name]
-            problems.append(Clash(name, refused))
+            del requested[name]
+            problems.append(KeyConflict(name, refused))
     while True:
-        keys = {ident: new for new, members in wanted.values() for ident in members}
+        keys = {ident: new for new, members in requested.values() for ident in members}
         actions = tuple(replace(a, keys=keys[a.id]) if a.id in keys else a for a in defaults)
-        actions = _yielding(actions, keys)
+        actions = _drop_yielding_keys(actions, keys)
         # A key that moved to another action frees its old one, so all are tried at once and the last that
         # does not fit is given up, until the rest fits.
-        found = [_blame(one, two, key, view, wanted) for one, two, key, view in _pairs(actions)]
-        blamed = {clash.where: clash for clash in reversed(found) if clash.where in wanted}
+        conflicts = [_blame(one, two, key, view, requested) for one, two, key, view in _pairs(actions)]
+        blamed = {clash.where: clash for clash in reversed(conflicts) if clash.where in requested}
         if not blamed:
             return actions, problems
-        last = [name for name in wanted if name in blamed][-1]
+        last = [name for name in requested if name in blamed][-1]
         problems.append(blamed[last])
-        del wanted[last]
+        del requested[last]
 
 
-def _yielding(actions: tuple[ActionSpec, ...], given: Mapping[str, object]) -> tuple[ActionSpec, ...]:
+def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, object]) -> tuple[ActionSpec, ...]:
     """The actions without the default keys of later ones that stand in the way of the user's."""
     lost = {
         (later.id, key)
         for one, two, key, _ in _pairs(actions)
         for later, other in ((one, two), (two, one))
-        if later.later and later.id not in given and other.id in given
+        if later.low_priority and later.id not in bindings and other.id in bindings
     }
     return tuple(
-        replace(a, keys=tuple(key for key in a.keys if (a.id, normal(key)) not in lost)) if a.later else a
+        replace(a, keys=tuple(key for key in a.keys if (a.id, normalize_key(key)) not in lost)) if a.low_priority else a
         for a in actions
     )
 
 
-def _not_there(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
+def _mode_key_error(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
     """Why one of the actions cannot have one of the keys where its page takes it; empty where all can."""
     for action in actions:
         mode = MODES.get(action.mode)
@@ -268,28 +278,28 @@ def _not_there(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
         for key in keys:
             if mode.typed and is_typed(key):
                 return f"{display(key)} is typed in {title(mode.view)}: {action.title} needs a key like ^x, F8 or tab."
-            if key in mode.taken:
+            if key in mode.reserved:
                 return f"{display(key)} moves between the buttons there, or leaves: {action.title} needs another key."
     return ""
 
 
 def _blame(
-    one: ActionSpec,
-    two: ActionSpec,
+    first: ActionSpec,
+    second: ActionSpec,
     key: str,
     view: str,
-    wanted: Mapping[str, tuple[tuple[str, ...], frozenset[str]]],
-) -> Clash:
+    requested: Mapping[str, tuple[tuple[str, ...], frozenset[str]]],
+) -> KeyConflict:
     """The clash, laid to the newer of two settings; to none where both keys are defaults."""
-    for name in reversed(tuple(wanted)):
-        members = wanted[name][1]
-        for mine, other in ((one, two), (two, one)):
+    for name in reversed(tuple(requested)):
+        members = requested[name][1]
+        for mine, other in ((first, second), (second, first)):
             if mine.id in members:
-                return Clash(name, f"{display(key)} is taken by {other.title} in {title(view)}.")
-    return Clash(two.id, f"{display(key)} is {one.title} and {two.title} in {title(view)}.")
+                return KeyConflict(name, f"{display(key)} is taken by {other.title} in {title(view)}.")
+    return KeyConflict(second.id, f"{display(key)} is {first.title} and {second.title} in {title(view)}.")
 
 
-def clashes(actions: Iterable[ActionSpec]) -> list[Clash]:
+def clashes(actions: Iterable[ActionSpec]) -> list[KeyConflict]:
     """Every pair of actions that want the same key in one view and are not the same thing done to another
     kind of row."""
     return [_blame(one, two, key, view, {}) for one, two, key, view in _pairs(tuple(actions))]
@@ -298,37 +308,37 @@ def clashes(actions: Iterable[ActionSpec]) -> list[Clash]:
 def _pairs(actions: Sequence[ActionSpec]) -> Iterable[tuple[ActionSpec, ActionSpec, str, str]]:
     by_key: dict[str, list[ActionSpec]] = {}
     for action in actions:
-        for key in dict.fromkeys(normal(key) for key in action.keys):
+        for key in dict.fromkeys(normalize_key(key) for key in action.keys):
             by_key.setdefault(key, []).append(action)
     for key, users in by_key.items():
-        for one, two in combinations(users, 2):
-            view = _shared_view(one, two)
+        for first, second in combinations(users, 2):
+            view = _shared_view(first, second)
             if view:
-                yield one, two, key, view
+                yield first, second, key, view
 
 
-def _shared_view(one: ActionSpec, two: ActionSpec) -> str:
+def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
     """A view in which two actions would mean different things by one key, or empty."""
-    if one.mode or two.mode:
-        return _shared_mode(one, two)
-    if one.panes and two.panes and not one.panes & two.panes:
+    if first.mode or second.mode:
+        return _shared_mode(first, second)
+    if first.panes and second.panes and not first.panes & second.panes:
         return ""
-    if one.kinds and two.kinds and not one.kinds & two.kinds and _same_thing(one.id, two.id):
+    if first.kinds and second.kinds and not first.kinds & second.kinds and _same_operation(first.id, second.id):
         return ""
-    return next((view for view in VIEWS if shown_in(one, view) and shown_in(two, view)), "")
+    return next((view for view in VIEWS if shown_in(first, view) and shown_in(second, view)), "")
 
 
-def _shared_mode(one: ActionSpec, two: ActionSpec) -> str:
+def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
     """The view of a page that would take one key for two things; a page's keys hide those that hold everywhere but
     the few that go through, and the way back as long as nothing stands over it."""
-    if one.mode and two.mode:
-        return MODES[one.mode].view if meet(one.mode, two.mode) else ""
-    mode, other = (MODES[one.mode], two) if one.mode else (MODES[two.mode], one)
-    through = other.id in THROUGH or (other.id == "back" and not mode.over)
+    if first.mode and second.mode:
+        return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""
+    mode, other = (MODES[first.mode], second) if first.mode else (MODES[second.mode], first)
+    through = other.id in GLOBAL_ACTIONS or (other.id == "back" and not mode.overlay)
     return mode.view if through else ""
 
 
-def _same_thing(one: str, two: str) -> bool:
+def _same_operation(one: str, two: str) -> bool:
     """``open.node`` and ``open.service``, ``service.restart`` and ``container.restart``: one thing to people."""
     first, second = one.split("."), two.split(".")
     return first[0] == second[0] or (len(first) > 1 and len(second) > 1 and first[-1] == second[-1])

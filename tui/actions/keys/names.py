@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import MappingProxyType
 
 #: Characters that Textual names by their Unicode name.
-SIGNS = MappingProxyType(
+CHARACTER_KEYS = MappingProxyType(
     {
         ":": "colon",
         "/": "slash",
@@ -41,7 +41,7 @@ SIGNS = MappingProxyType(
         "^": "circumflex_accent",
     }
 )
-_CHARACTERS = MappingProxyType({name: sign for sign, name in SIGNS.items()})
+_CHARACTERS = MappingProxyType({name: sign for sign, name in CHARACTER_KEYS.items()})
 
 _SPELLINGS = MappingProxyType(
     {"esc": "escape", "return": "enter", "spacebar": "space", "del": "delete", "pgup": "pageup", "pgdn": "pagedown"}
@@ -78,7 +78,7 @@ _SAME = MappingProxyType(
 )
 
 
-def normal(key: str) -> str:
+def normalize_key(key: str) -> str:
     """Normalizes a key's name, whichever protocol the terminal speaks: ``shift+n`` is ``N``, ``ctrl+@`` (the NUL
     byte) is ``ctrl+space``."""
     *modifiers, base = key.split("+")
@@ -97,7 +97,7 @@ def parse_key(text: str) -> str:
     if not written:
         raise ValueError("a key is empty; write one like x, ^l, F2 or esc")
     if len(written) == 1:
-        return SIGNS.get(written, written)
+        return CHARACTER_KEYS.get(written, written)
     if written[0] == "^":
         written = f"ctrl+{written[1:]}"
     *modifiers, base = written.split("+") if not written.endswith("++") else [*written[:-2].split("+"), "+"]
@@ -106,17 +106,17 @@ def parse_key(text: str) -> str:
     if unknown:
         raise ValueError(f"{text!r} is no key: {unknown[0]!r} is none of alt, ctrl, shift")
     if len(base) == 1:
-        base = SIGNS.get(base, base)
+        base = CHARACTER_KEYS.get(base, base)
     else:
         base = _SPELLINGS.get(base.lower(), base.lower())
         if base not in _NAMED and base not in _CHARACTERS:
             raise ValueError(f"{text!r} is no key; write one like x, ^l, F2 or esc")
-    return normal("+".join([*modifiers, base]))
+    return normalize_key("+".join([*modifiers, base]))
 
 
 def display(key: str) -> str:
     """Returns a key as the footer and help show it: ``^l``, ``F2``, ``enter``, ``?``, ``N``."""
-    *modifiers, base = normal(key).split("+")
+    *modifiers, base = normalize_key(key).split("+")
     shown = _CHARACTERS.get(base) or _SHOWN.get(base) or (base.upper() if _is_function(base) else base)
     if "ctrl" in modifiers:
         shown = f"^{shown}"

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from tui.actions.keys.own import own
+from tui.actions.keys.modes import mode_action
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 _CHOOSE = "choose"
 _ALL = "all theirs, yours"
 CONFLICT_KEYS: tuple[ActionSpec, ...] = (
-    own("conflict", "down", "next", "Goes to the next conflict.", "down", shared="next", footer=1),
-    own("conflict", "up", "before", "Goes to the previous conflict.", "up", shared="next", footer=1),
-    own("conflict", "theirs", "theirs", "Takes their value.", "1", shared=_CHOOSE, footer=2),
-    own("conflict", "yours", "yours", "Takes your value.", "2", shared=_CHOOSE, footer=2),
-    own("conflict", "both", "both", "Takes both, where two entries share a name: yours gets a new one.", "3"),
-    own("conflict", "all-theirs", "all theirs", "Takes all their values.", "T", shared=_ALL, footer=3),
-    own("conflict", "all-yours", "all yours", "Takes all your values.", "Y", shared=_ALL, footer=3),
-    own(
+    mode_action("conflict", "down", "next", "Goes to the next conflict.", "down", shared="next", footer=1),
+    mode_action("conflict", "up", "before", "Goes to the previous conflict.", "up", shared="next", footer=1),
+    mode_action("conflict", "theirs", "theirs", "Takes their value.", "1", shared=_CHOOSE, footer=2),
+    mode_action("conflict", "yours", "yours", "Takes your value.", "2", shared=_CHOOSE, footer=2),
+    mode_action("conflict", "both", "both", "Takes both, where two entries share a name: yours gets a new one.", "3"),
+    mode_action("conflict", "all-theirs", "all theirs", "Takes all their values.", "T", shared=_ALL, footer=3),
+    mode_action("conflict", "all-yours", "all yours", "Takes all your values.", "Y", shared=_ALL, footer=3),
+    mode_action(
         "conflict",
         "send",
         "sends",
@@ -26,10 +26,10 @@ CONFLICT_KEYS: tuple[ActionSpec, ...] = (
     ),
 )
 
-_MEND = "copies the command with that number"
+_COPY_FIX = "copies the command with that number"
 JOIN_KEYS: tuple[ActionSpec, ...] = (
-    own("join.typing", "look", "check it", "Checks the typed machine.", "enter", footer=1),
-    own(
+    mode_action("join.typing", "look", "check it", "Checks the typed machine.", "enter", footer=1),
+    mode_action(
         "join.typing",
         "typed",
         "joins it when ready",
@@ -38,13 +38,13 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         footer=2,
         changes=True,
     ),
-    own("join.typing", "complete", "completes", "Completes a host from ssh_config.", "tab", footer=3),
-    own("join.typing", "to-list", "to the list", "Goes to the list of machines.", "down", "up", "shift+tab"),
-    own("join.back", "end", "back", "Goes back to the list of machines.", "escape", footer=4),
-    own("join.list", "add", "add machine", "Adds a machine.", "a", "n", footer=1),
-    own("join.list", "role", "role", "Switches the role between worker and manager.", "r", footer=2),
-    own("join.list", "check", "check again", "Checks the machine again.", "ctrl+r", footer=3),
-    own(
+    mode_action("join.typing", "complete", "completes", "Completes a host from ssh_config.", "tab", footer=3),
+    mode_action("join.typing", "to-list", "to the list", "Goes to the list of machines.", "down", "up", "shift+tab"),
+    mode_action("join.back", "end", "back", "Goes back to the list of machines.", "escape", footer=4),
+    mode_action("join.list", "add", "add machine", "Adds a machine.", "a", "n", footer=1),
+    mode_action("join.list", "role", "role", "Switches the role between worker and manager.", "r", footer=2),
+    mode_action("join.list", "check", "check again", "Checks the machine again.", "ctrl+r", footer=3),
+    mode_action(
         "join.list",
         "go",
         "join",
@@ -53,7 +53,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         footer=4,
         changes=True,
     ),
-    own(
+    mode_action(
         "join.list",
         "remove",
         "off the list",
@@ -63,8 +63,8 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         "ctrl+d",
         footer=5,
     ),
-    own("join.pending", "give-up", "cancel the join", "Gives up a join without a result.", "1", footer=1),
-    own(
+    mode_action("join.pending", "give-up", "cancel the join", "Gives up a join without a result.", "1", footer=1),
+    mode_action(
         "join.pending",
         "rotate",
         "rotate the token",
@@ -74,13 +74,13 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         changes=True,
     ),
     *(
-        own(
+        mode_action(
             "join.mend",
             f"mend-{number}",
             f"copies line {number}",
             f"Copies line {number} of the fixes.",
             key,
-            shared=_MEND,
+            shared=_COPY_FIX,
         )
         for number, key in enumerate("123456789", 1)
     ),
@@ -91,14 +91,14 @@ def _manager(context: ActionContext) -> Applies:
     return True if context.snapshot.is_manager else "this node is no manager"
 
 
-def _locks(context: ActionContext) -> Applies:
+def _autolock_on(context: ActionContext) -> Applies:
     swarm = context.snapshot.swarm
     return True if swarm is not None and swarm.autolock else "autolock is off"
 
 
 _SHOW, _COPY, _ROTATE = "show for 30 s", "copy", "rotate"
 TOKENS_KEYS: tuple[ActionSpec, ...] = (
-    own(
+    mode_action(
         "tokens",
         "show-worker",
         "worker's token",
@@ -108,7 +108,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         footer=1,
         when=_manager,
     ),
-    own(
+    mode_action(
         "tokens",
         "show-manager",
         "managers' token",
@@ -118,15 +118,15 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         footer=1,
         when=_manager,
     ),
-    own(
+    mode_action(
         "tokens.autolock",
         "show-unlock",
         "unlock key",
         "Shows the unlock key for 30 s, or hides it.",
         "u",
-        when=_locks,
+        when=_autolock_on,
     ),
-    own(
+    mode_action(
         "tokens",
         "copy-worker",
         "copy worker command",
@@ -136,7 +136,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         footer=2,
         when=_manager,
     ),
-    own(
+    mode_action(
         "tokens",
         "copy-manager",
         "copy manager command",
@@ -146,8 +146,8 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         footer=2,
         when=_manager,
     ),
-    own("tokens.autolock", "copy-unlock", "copy unlock key", "Copies the unlock key.", "k", when=_locks),
-    own(
+    mode_action("tokens.autolock", "copy-unlock", "copy unlock key", "Copies the unlock key.", "k", when=_autolock_on),
+    mode_action(
         "tokens",
         "rotate-worker",
         "rotate worker",
@@ -158,7 +158,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         changes=True,
         when=_manager,
     ),
-    own(
+    mode_action(
         "tokens",
         "rotate-manager",
         "rotate manager",
@@ -169,18 +169,20 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         changes=True,
         when=_manager,
     ),
-    own(
+    mode_action(
         "tokens.autolock",
         "rotate-unlock",
         "rotate unlock key",
         "Rotates the unlock key.",
         "U",
         changes=True,
-        when=_locks,
+        when=_autolock_on,
     ),
-    own("tokens", "settings", "settings", "Edits settings of the swarm.", "E", footer=4, changes=True, when=_manager),
-    own("tokens", "join", "join", "Joins other machines over SSH.", "j", footer=5, changes=True, when=_manager),
-    own(
+    mode_action(
+        "tokens", "settings", "settings", "Edits settings of the swarm.", "E", footer=4, changes=True, when=_manager
+    ),
+    mode_action("tokens", "join", "join", "Joins other machines over SSH.", "j", footer=5, changes=True, when=_manager),
+    mode_action(
         "tokens",
         "authority",
         "rotate CA",
@@ -189,7 +191,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         changes=True,
         when=_manager,
     ),
-    own(
+    mode_action(
         "tokens",
         "autolock",
         "autolock on, off",
@@ -198,7 +200,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         changes=True,
         when=_manager,
     ),
-    own(
+    mode_action(
         "tokens",
         "leave",
         "leave the swarm",
@@ -207,16 +209,16 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         changes=True,
         when=_manager,
     ),
-    own("tokens.shown", "hide", "hides it", "Hides the secret.", "escape", footer=1),
+    mode_action("tokens.shown", "hide", "hides it", "Hides the secret.", "escape", footer=1),
 )
 
 UNLOCK_KEYS: tuple[ActionSpec, ...] = (
-    own("unlock", "send", "unlocks", "Unlocks this manager with the typed key.", "enter", footer=1),
-    own("unlock", "show", "shows", "Shows or hides the typed key.", "ctrl+v", footer=2),
+    mode_action("unlock", "send", "unlocks", "Unlocks this manager with the typed key.", "enter", footer=1),
+    mode_action("unlock", "show", "shows", "Shows or hides the typed key.", "ctrl+v", footer=2),
 )
 
 REACH_KEYS: tuple[ActionSpec, ...] = (
-    own(
+    mode_action(
         "reach.form",
         "next",
         "next field",
@@ -224,11 +226,13 @@ REACH_KEYS: tuple[ActionSpec, ...] = (
         "tab",
         footer=1,
     ),
-    own("reach.form", "previous", "previous field", "Goes to the previous field.", "shift+tab", "up"),
-    own("reach.form", "down", "down", "Goes to the next field.", "down"),
-    own("reach.form", "enter", "next field", "Goes to the next field; on the button, saves.", "enter"),
-    own("reach", "try", "try it", "Connects to the node with the typed mapping; saves nothing.", "ctrl+t", footer=2),
-    own(
+    mode_action("reach.form", "previous", "previous field", "Goes to the previous field.", "shift+tab", "up"),
+    mode_action("reach.form", "down", "down", "Goes to the next field.", "down"),
+    mode_action("reach.form", "enter", "next field", "Goes to the next field; on the button, saves.", "enter"),
+    mode_action(
+        "reach", "try", "try it", "Connects to the node with the typed mapping; saves nothing.", "ctrl+t", footer=2
+    ),
+    mode_action(
         "reach",
         "save",
         "save",
@@ -236,10 +240,10 @@ REACH_KEYS: tuple[ActionSpec, ...] = (
         "ctrl+s",
         footer=3,
     ),
-    own("reach.form", "as-saved", "as saved", "Resets the field to its saved value.", "ctrl+z", footer=4),
-    own("reach", "offer", "take suggestion", "Takes the suggestion of the last try: sudo.", "ctrl+o", footer=5),
-    own("reach", "story-down", "scroll down", "Scrolls the text about the node.", "pagedown"),
-    own("reach", "story-up", "scroll up", "Scrolls up.", "pageup"),
+    mode_action("reach.form", "as-saved", "as saved", "Resets the field to its saved value.", "ctrl+z", footer=4),
+    mode_action("reach", "offer", "take suggestion", "Takes the suggestion of the last try: sudo.", "ctrl+o", footer=5),
+    mode_action("reach", "story-down", "scroll down", "Scrolls the text about the node.", "pagedown"),
+    mode_action("reach", "story-up", "scroll up", "Scrolls up.", "pageup"),
 )
 
-PAGE_OWN_KEYS: tuple[ActionSpec, ...] = (*CONFLICT_KEYS, *JOIN_KEYS, *TOKENS_KEYS, *UNLOCK_KEYS, *REACH_KEYS)
+PAGE_MODE_KEYS: tuple[ActionSpec, ...] = (*CONFLICT_KEYS, *JOIN_KEYS, *TOKENS_KEYS, *UNLOCK_KEYS, *REACH_KEYS)

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 
 from backends import quoting
 from backends.model import Key, Kind
-from tui.actions.entering import HELD
+from tui.actions.exec_targets import EXEC_KINDS
 from tui.actions.forwarding import exposed
 from tui.actions.keys.names import display
 from tui.actions.line import docker_lines
 from tui.actions.line.command import NAMED, LineContext, kinds_of, takes_name, verbs
 from tui.actions.line.filter import fields
 from tui.actions.objects import find, name_of, names
-from tui.actions.shell import ORDER
+from tui.actions.shell import LOOKUP_ORDER
 from tui.actions.spec import ActionSpec
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 #: A bare name is offered from this many letters on: before, the verbs are what is meant.
 _NAME_FROM = 2
 #: Names looked at for one completion; who types one more letter sees the rest.
-_MOST = 200
+_MAX_NAMES = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +34,7 @@ class Suggestion:
 
     text: str
     """Text in the list: ``:logs webapp1``."""
-    what: str
+    description: str
     """Description in a few words."""
     insert: str
     """The whole line (without its colon) once it is taken, with a blank at its end where more belongs there."""
@@ -46,7 +46,7 @@ class Suggestion:
     """Part of the word that is typed already, inside a line."""
     title: str = "Commands"
     """Heading of its like."""
-    makes: str = ""
+    creates: str = ""
     """The name of what is not there yet: its form opens first."""
 
     @property
@@ -55,15 +55,15 @@ class Suggestion:
         return self.cursor >= 0
 
 
-def complete(text: str, cursor: int, known: LineContext) -> tuple[Suggestion, ...]:
+def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
     """All lines that what stands before the cursor may become, best first. What stands behind it is dropped."""
-    found = changing(text, cursor, known)
-    if found is not None and (found.whole or found.planned):
-        return tuple(_words(found))
-    changes = tuple(_words(found)) if found is not None else ()
-    looks = _lines(text, cursor, known)
+    change = complete_change_line(text, cursor, line_ctx)
+    if change is not None and (change.has_verb or change.planned):
+        return tuple(_word_suggestions(change))
+    changes = tuple(_word_suggestions(change)) if change is not None else ()
+    views = _lines(text, cursor, line_ctx)
     # A word that is there is completed to what begins with it; behind a noun alone our own view comes first.
-    both = (*looks, *changes) if found is None or not found.typed else (*changes, *looks)
+    both = (*views, *changes) if change is None or not change.typed else (*changes, *views)
     once = {one.insert.strip().removeprefix(":"): one for one in reversed(both)}
     return tuple(one for one in both if once[one.insert.strip().removeprefix(":")] is one)
 
@@ -72,42 +72,48 @@ def complete(text: str, cursor: int, known: LineContext) -> tuple[Suggestion, ..
 _DOCKER = re.compile(rf"\s*:?\s*(?:plan\s|[$#]\s|sudo\b|docker\b|(?:{'|'.join(docker_lines.NOUNS)})\s)", re.I)
 
 
-def changing(text: str, cursor: int, known: LineContext) -> ChangeWords | None:
+def complete_change_line(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords | None:
     """Completes the word at the cursor of a docker command that changes something; ``None`` for other lines."""
     if not _DOCKER.match(text):
         return None
     from tui.actions.line.complete_change import change_words
 
-    return change_words(text, cursor, known)
+    return change_words(text, cursor, line_ctx)
 
 
-def _words(found: ChangeWords) -> Iterator[Suggestion]:
-    for one in found.words:
+def _word_suggestions(change: ChangeWords) -> Iterator[Suggestion]:
+    for word in change.words:
         yield Suggestion(
-            one.text, one.what, one.line, cursor=one.cursor, typed=found.typed, title=found.title, makes=one.makes
+            word.text,
+            word.description,
+            word.line,
+            cursor=word.cursor,
+            typed=change.typed,
+            title=change.title,
+            creates=word.creates,
         )
 
 
-def _lines(text: str, cursor: int, known: LineContext) -> tuple[Suggestion, ...]:
+def _lines(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
     line = text[:cursor].removeprefix(":").lstrip()
     first, blank, _ = line.partition(" ")
     if not blank:
-        return tuple(_first(first.lower(), first, known))
+        return tuple(_first(first.lower(), first, line_ctx))
     words = line.split()
     rest = docker_lines.stripped(words)
-    if rest is None and first not in verbs(known.keymap) and any(first == d.words[0] for d in docker_lines.LINES):
+    if rest is None and first not in verbs(line_ctx.keymap) and any(first == d.words[0] for d in docker_lines.LINES):
         rest = tuple(words)
     if rest is not None or docker_lines.is_docker_line(words):
-        return tuple(_docker(line, words, known))
-    actions = verbs(known.keymap).get(first.lower())
-    return tuple(_behind(actions, first, line[len(first) :].lstrip(), known)) if actions else ()
+        return tuple(_docker(line, words, line_ctx))
+    actions = verbs(line_ctx.keymap).get(first.lower())
+    return tuple(_arguments(actions, first, line[len(first) :].lstrip(), line_ctx)) if actions else ()
 
 
-def _first(prefix: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
+def _first(prefix: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     seen: set[str] = set()
     starts: list[tuple[str, ActionSpec]] = []
     aliased: list[tuple[str, ActionSpec]] = []
-    for action in known.keymap.actions:
+    for action in line_ctx.keymap.actions:
         if not action.verb or action.verb in seen:
             continue
         seen.add(action.verb)
@@ -115,42 +121,42 @@ def _first(prefix: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
             starts.append((action.verb, action))
         else:
             aliased += [(alias, action) for alias in action.aliases if alias.startswith(prefix)][:1]
-    for alias, line in known.keymap.aliases.items():
+    for alias, line in line_ctx.keymap.aliases.items():
         if alias.startswith(prefix):
             yield Suggestion(f":{alias}", f"your own word for :{line}", alias)
     for word, action in (*sorted(starts, key=lambda item: item[0]), *sorted(aliased, key=lambda item: item[0])):
-        yield _verb(word, action, known)
+        yield _verb(word, action, line_ctx)
     if "docker".startswith(prefix) and prefix:
         yield Suggestion(":docker …", "a docker command", "docker ")
     if len(typed) >= _NAME_FROM:
-        for name, what in _names(typed, NAMED, known):
+        for name, what in _names(typed, NAMED, line_ctx):
             yield Suggestion(f":{name}", f"{what}; goes to it", name)
 
 
-def _verb(word: str, action: ActionSpec, known: LineContext) -> Suggestion:
+def _verb(word: str, action: ActionSpec, line_ctx: LineContext) -> Suggestion:
     others = [other for other in (action.verb, *action.aliases) if other != word and len(other) > 1]
     also = f"; also :{others[0]}" if others else ""
-    wants = bool(action.arguments)
-    shown = f":{word} {action.arguments}" if wants and not action.arguments.startswith("[") else f":{word}"
+    takes_args = bool(action.arguments)
+    shown = f":{word} {action.arguments}" if takes_args and not action.arguments.startswith("[") else f":{word}"
     key = display(action.keys[0]) if action.keys else ""
     what = action.help.removesuffix(".")
     if takes_name(action):
         # With a row under the cursor the whole line can be offered at once.
-        kinds = kinds_of(verbs(known.keymap)[action.verb])
-        row = next((key for key in known.targets if key.kind in kinds), None)
+        kinds = kinds_of(verbs(line_ctx.keymap)[action.verb])
+        row = next((key for key in line_ctx.targets if key.kind in kinds), None)
         if row is not None:
-            name = name_of(known.snapshot, row)
+            name = name_of(line_ctx.snapshot, row)
             return Suggestion(f":{word} {name}", what, f"{word} {_quoted(name)}", key)
-    return Suggestion(shown, f"{what}{also}", f"{word} " if wants else word, key)
+    return Suggestion(shown, f"{what}{also}", f"{word} " if takes_args else word, key)
 
 
-def _behind(actions: list[ActionSpec], verb: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
+def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     action = actions[0]
     if action.id.startswith("view."):
-        yield from _filters(action.id.removeprefix("view."), verb, typed, known)
+        yield from _filters(action.id.removeprefix("view."), verb, typed, line_ctx)
         return
     if action.choices is not None:
-        for word in action.choices(known):
+        for word in action.choices(line_ctx):
             if word.startswith(typed):
                 yield Suggestion(f":{verb} {word}", action.title, f"{verb} {_quoted(word)}")
         return
@@ -162,21 +168,21 @@ def _behind(actions: list[ActionSpec], verb: str, typed: str, known: LineContext
     if action.id == "run.all":
         if " " not in typed.strip():
             for name, what in (
-                *_names(typed.strip(), (Kind.SERVICE,), known),
+                *_names(typed.strip(), (Kind.SERVICE,), line_ctx),
                 *(("nodes", "all nodes"),) * ("nodes".startswith(typed.strip())),
             ):
                 yield Suggestion(f":{verb} {name} --", what, f"{verb} {_quoted(name)} -- ")
         return
     if action.id == "forward.port":
-        yield from _forward(verb, typed, known)
+        yield from _forward(verb, typed, line_ctx)
     elif "LOCAL" in action.arguments:
         head, blank, last = typed.rpartition(" ")
-        for path, what in known.paths(last):
+        for path, what in line_ctx.paths(last):
             yield Suggestion(f":{verb} {path}", what, f"{verb} {head}{blank}{_quoted(path)}")
     elif action.id == "shell.exec":
-        yield from _exec(verb, typed, known)
+        yield from _exec(verb, typed, line_ctx)
     elif takes_name(action) and " " not in typed.strip():
-        for name, what in _names(typed.strip(), kinds_of(actions), known):
+        for name, what in _names(typed.strip(), kinds_of(actions), line_ctx):
             yield Suggestion(f":{verb} {name}", what, f"{verb} {_quoted(name)}")
 
 
@@ -187,7 +193,7 @@ _FORWARD_OPTIONS = (
 )
 
 
-def _forward(verb: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
+def _forward(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     """Ports of the container that is named, else of the row; then what else has containers."""
     name, _, last = typed.rpartition(" ")
     before = f"{verb} {name} " if name else f"{verb} "
@@ -196,15 +202,15 @@ def _forward(verb: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
             if option.startswith(last) and option not in typed:
                 yield Suggestion(f":{before}{option}", what, f"{before}{option} ")
         return
-    row = next((key for key in known.targets if key.kind in HELD), None)
+    row = next((key for key in line_ctx.targets if key.kind in EXEC_KINDS), None)
     named = name.removesuffix("--port").strip()
-    key = find(known.snapshot, named, ORDER) if named else row
-    for port in exposed(known.ui, known.snapshot, key) if isinstance(key, Key) else ():
+    key = find(line_ctx.snapshot, named, LOOKUP_ORDER) if named else row
+    for port in exposed(line_ctx.ui, line_ctx.snapshot, key) if isinstance(key, Key) else ():
         if str(port).startswith(last) and str(port) != last:
             yield Suggestion(f":{before}{port}", "exposed port", f"{before}{port}")
     if not name:
-        for found, what in _names(last, HELD, known):
-            yield Suggestion(f":{verb} {found}", what, f"{verb} {_quoted(found)} ")
+        for candidate, what in _names(last, EXEC_KINDS, line_ctx):
+            yield Suggestion(f":{verb} {candidate}", what, f"{verb} {_quoted(candidate)} ")
 
 
 _EXEC_OPTIONS = (
@@ -215,12 +221,12 @@ _EXEC_OPTIONS = (
 )
 
 
-def _exec(verb: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
+def _exec(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     head, _, last = typed.rpartition(" ")
     if " -- " in f" {typed} " or head.endswith((" -u", " -w", " -e")):
         return
     if not head.strip():
-        for name, what in _names(last, tuple(kind for kind in NAMED if kind in HELD), known):
+        for name, what in _names(last, tuple(kind for kind in NAMED if kind in EXEC_KINDS), line_ctx):
             yield Suggestion(f":{verb} {name}", what, f"{verb} {_quoted(name)} ")
         return
     for option, what in _EXEC_OPTIONS:
@@ -229,22 +235,22 @@ def _exec(verb: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
             yield Suggestion(f":{line.rstrip()}", what, line)
 
 
-def _filters(view: str, verb: str, typed: str, known: LineContext) -> Iterator[Suggestion]:
+def _filters(view: str, verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     """Names of the rows and fields of a list, as the last word of its filter."""
-    table = known.tables.get(view)
+    table = line_ctx.tables.get(view)
     if table is None:
         return
     head, _, last = typed.rpartition(" ")
     before = f"{verb} {head} " if head else f"{verb} "
     if table.kind is not None and not last.startswith("!") and "=" not in last:
-        for name, what in _names(last, (table.kind,), known):
+        for name, what in _names(last, (table.kind,), line_ctx):
             yield Suggestion(f":{before}{name}", what, f"{before}{_quoted(name)}")
     for field in fields(table):
         if field.startswith(last) and last != field:
             yield Suggestion(f":{before}{field}=", "by a field", f"{before}{field}=")
 
 
-def _docker(line: str, words: list[str], known: LineContext) -> Iterator[Suggestion]:
+def _docker(line: str, words: list[str], line_ctx: LineContext) -> Iterator[Suggestion]:
     rest = docker_lines.stripped(words)
     typed = list(words if rest is None else rest)
     lead = words[: len(words) - len(typed)]
@@ -262,39 +268,39 @@ def _docker(line: str, words: list[str], known: LineContext) -> Iterator[Suggest
             whole = " ".join([*lead, *pattern.words[: depth + 1]])
             last = depth + 1 == len(pattern.words)
             more = not last or bool(pattern.kinds) or pattern.raw
-            what = _meaning(pattern.verb, known) if last else f"docker {word} …"
+            what = _describe_verb(pattern.verb, line_ctx) if last else f"docker {word} …"
             yield Suggestion(f":{whole}", what, f"{whole} " if more else whole)
         elif tuple(typed[: len(pattern.words)]) == pattern.words and not open_word.startswith("-"):
             named = [word for word in typed[len(pattern.words) :] if not word.startswith("-")]
-            kinds = tuple(kind for kind in NAMED if kind in HELD) if pattern.verb == "exec" else pattern.kinds
+            kinds = tuple(kind for kind in NAMED if kind in EXEC_KINDS) if pattern.verb == "exec" else pattern.kinds
             if named or not kinds:
                 continue
             before = " ".join([*lead, *typed])
-            for name, what in _names(open_word, kinds, known):
+            for name, what in _names(open_word, kinds, line_ctx):
                 yield Suggestion(f":{before} {name}", what, f"{before} {_quoted(name)}")
 
 
-def _meaning(verb: str, known: LineContext) -> str:
-    found = verbs(known.keymap).get(verb)
-    return f"here :{verb}, {found[0].title}" if found else ""
+def _describe_verb(verb: str, line_ctx: LineContext) -> str:
+    actions = verbs(line_ctx.keymap).get(verb)
+    return f"here :{verb}, {actions[0].title}" if actions else ""
 
 
-def _names(prefix: str, kinds: Iterable[Kind], known: LineContext) -> list[tuple[str, str]]:
+def _names(prefix: str, kinds: Iterable[Kind], line_ctx: LineContext) -> list[tuple[str, str]]:
     """(name, what it is) of objects by the start of their name, then by any part of it."""
-    wanted = prefix.strip("\"'").lower()
+    needle = prefix.strip("\"'").lower()
     starts: list[tuple[str, str]] = []
     inner: list[tuple[str, str]] = []
     seen: set[tuple[str, str]] = set()
     wanted_kinds = frozenset(kinds)
     order = [kind for kind in NAMED if kind in wanted_kinds]
-    for name, key in names(known.snapshot, order):
-        found = (name, key.kind.value)
-        at = name.lower().find(wanted)
-        if at < 0 or found in seen:
+    for name, key in names(line_ctx.snapshot, order):
+        entry = (name, key.kind.value)
+        at = name.lower().find(needle)
+        if at < 0 or entry in seen:
             continue
-        seen.add(found)
-        (starts if at == 0 else inner).append(found)
-    return [*sorted(starts), *sorted(inner)][:_MOST]
+        seen.add(entry)
+        (starts if at == 0 else inner).append(entry)
+    return [*sorted(starts), *sorted(inner)][:_MAX_NAMES]
 
 
 def _quoted(name: str) -> str:

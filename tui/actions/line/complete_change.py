@@ -15,8 +15,8 @@ from backends.model import Kind
 from tui.actions.line.command import LineContext
 
 #: ``plan`` and what stands before the docker command behind it; else only blanks and a colon.
-_AHEAD = re.compile(r"\s*:?\s*(plan\s+:?)?", re.IGNORECASE)
-_WORDS = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?(?:docker\s+(?:(?:-H|--host)[\s=]\s*ssh://\S+\s+)?)?")
+_LINE_PREFIX = re.compile(r"\s*:?\s*(plan\s+:?)?", re.IGNORECASE)
+_DOCKER_PREFIX = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?(?:docker\s+(?:(?:-H|--host)[\s=]\s*ssh://\S+\s+)?)?")
 #: Kinds that are not kept up while another list is shown, by what their names complete.
 KINDS = {
     Source.IMAGE: Kind.IMAGE,
@@ -33,12 +33,12 @@ class ChangeWord:
     """Word that may stand at the cursor."""
 
     text: str
-    what: str
+    description: str
     line: str
     """The whole line once it is taken."""
     cursor: int
     """Position of the cursor then."""
-    makes: str = ""
+    creates: str = ""
     """The name of what has to be made first."""
 
 
@@ -51,9 +51,9 @@ class ChangeWords:
     typed: str = ""
     """Part of the word that is typed already."""
     words: tuple[ChangeWord, ...] = ()
-    wanted: Kind | None = None
+    missing_kind: Kind | None = None
     """A kind that has to be listed for it."""
-    whole: bool = False
+    has_verb: bool = False
     """Whether noun and verb stand there: nothing else may be meant by the line."""
     planned: bool = False
     """Whether ``plan`` stands before it."""
@@ -61,70 +61,70 @@ class ChangeWords:
 
 def docker_start(text: str) -> tuple[int, bool]:
     """Finds the start of the docker command in the text, and whether ``plan`` stands before it."""
-    found = _AHEAD.match(text)
-    assert found is not None
-    return found.end(), found[1] is not None
+    match = _LINE_PREFIX.match(text)
+    assert match is not None
+    return match.end(), match[1] is not None
 
 
-def change_words(text: str, cursor: int, known: LineContext) -> ChangeWords | None:
+def change_words(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords | None:
     """Completes the word at the cursor; ``None`` where the line is no docker change."""
     start, planned = docker_start(text)
     line, at = text[start:], cursor - start
     if at < 0:
         return None
-    ahead = _WORDS.match(line)
-    assert ahead is not None
-    behind = line[ahead.end() : at].split(None, 2)
-    if line[ahead.end() : at].endswith((" ", "\t")) and len(behind) < 3:
-        behind.append("")
-    marked = planned or bool(ahead[0].strip())
-    if ahead[0].strip() and len(behind) > 1 and behind[0] in SHORT:
-        behind = [*SHORT[behind[0]], " ".join(behind[1:])]
-    if (len(behind) > 1 and behind[0] not in NOUNS) or (not marked and len(behind) < 2):
+    prefix = _DOCKER_PREFIX.match(line)
+    assert prefix is not None
+    args = line[prefix.end() : at].split(None, 2)
+    if line[prefix.end() : at].endswith((" ", "\t")) and len(args) < 3:
+        args.append("")
+    marked = planned or bool(prefix[0].strip())
+    if prefix[0].strip() and len(args) > 1 and args[0] in SHORT:
+        args = [*SHORT[args[0]], " ".join(args[1:])]
+    if (len(args) > 1 and args[0] not in NOUNS) or (not marked and len(args) < 2):
         return None
-    whole = len(behind) > 2 and verb_named(*behind[:2]) is not None
-    if len(behind) > 2 and not whole:
+    has_verb = len(args) > 2 and verb_named(*args[:2]) is not None
+    if len(args) > 2 and not has_verb:
         return None
-    return replace(_found(text, start, line, at, whole, known), planned=planned)
+    return replace(_complete(text, start, line, at, has_verb, line_ctx), planned=planned)
 
 
-def _found(text: str, start: int, line: str, at: int, whole: bool, known: LineContext) -> ChangeWords:
-    snapshot = known.snapshot
-    around = candidates.CompletionContext(
+def _complete(text: str, start: int, line: str, at: int, has_verb: bool, line_ctx: LineContext) -> ChangeWords:
+    snapshot = line_ctx.snapshot
+    context = candidates.CompletionContext(
         snapshot,
-        known.environ,
+        line_ctx.environ,
         api_version=snapshot.engine.api_version if snapshot.engine is not None else "",
-        paths=known.paths,
-        here=known.here,
+        paths=line_ctx.paths,
+        is_local=line_ctx.engine_is_local,
     )
-    found = completion.complete(line, at, around)
-    typed = line[found.start : found.end]
-    offered = found.candidates
-    if not whole:
+    result = completion.complete(line, at, context)
+    typed = line[result.start : result.end]
+    offered = result.candidates
+    if not has_verb:
         # Nouns and verbs: only what begins so; names have more to them.
         offered = tuple(one for one in offered if one.text.startswith(typed))
-    words = tuple(_words(text, start, found, offered))
-    missing = KINDS.get(found.source)
-    wanted = missing if missing is not None and missing not in snapshot.listed else None
-    return ChangeWords(_title(found, offered, whole), typed, words, wanted, whole)
+    words = tuple(_words(text, start, result, offered))
+    missing = KINDS.get(result.source)
+    unlisted = missing if missing is not None and missing not in snapshot.listed else None
+    return ChangeWords(_title(result, offered, has_verb), typed, words, unlisted, has_verb)
 
 
 def _words(
-    text: str, start: int, found: completion.Completion, offered: tuple[candidates.Candidate, ...]
+    text: str, start: int, result: completion.Completion, offered: tuple[candidates.Candidate, ...]
 ) -> Iterator[ChangeWord]:
-    head, tail = text[: start + found.start], text[start + found.end :]
-    for one in offered:
-        blank = "" if one.more or tail.startswith(" ") else " "
-        cursor = len(head) + len(one.text) + (0 if one.more else 1)
-        shown = f"+ create “{one.makes}”" if one.makes else one.text
-        yield ChangeWord(shown, one.detail, f"{head}{one.text}{blank}{tail}", cursor, one.makes)
+    head, tail = text[: start + result.start], text[start + result.end :]
+    for candidate in offered:
+        blank = "" if candidate.more or tail.startswith(" ") else " "
+        cursor = len(head) + len(candidate.text) + (0 if candidate.more else 1)
+        shown = f"+ create “{candidate.creates}”" if candidate.creates else candidate.text
+        yield ChangeWord(shown, candidate.detail, f"{head}{candidate.text}{blank}{tail}", cursor, candidate.creates)
 
 
-def _title(found: completion.Completion, offered: tuple[candidates.Candidate, ...], whole: bool) -> str:
-    if found.flag:
-        return f"--{found.flag}"
-    if not whole:
+def _title(result: completion.Completion, offered: tuple[candidates.Candidate, ...], has_verb: bool) -> str:
+    if result.flag:
+        return f"--{result.flag}"
+    if not has_verb:
         return "docker …"
     if offered and offered[0].text.startswith("-"):
         return "Flags"
-    return f"{found.source.value.capitalize()}s" if found.source.value else "Words"
+    return f"{result.source.value.capitalize()}s" if result.source.value else "Words"

@@ -27,7 +27,7 @@ class DockerLine:
 
 
 @dataclass(frozen=True, slots=True)
-class Equivalent:
+class TranslatedCommand:
     """Typed docker command in verbs of this program."""
 
     verb: str
@@ -35,7 +35,7 @@ class Equivalent:
     """A filter, for verbs that show a list."""
     names: tuple[str, ...] = ()
     kinds: tuple[Kind, ...] = ()
-    words: tuple[str, ...] = ()
+    args: tuple[str, ...] = ()
     """For ``exec``: the words behind it."""
     typed: str = ""
     """The command without what it is applied to: ``docker service ls``."""
@@ -120,7 +120,7 @@ _BY_WORDS = MappingProxyType({line.words: line for line in LINES})
 NOUNS = tuple(sorted({line.words[0] for line in LINES if len(line.words) == 2} | {"builder", "swarm"}))
 
 #: Docker commands that change something, and that are not here yet, by their noun.
-_MISSING = MappingProxyType(
+_UNSUPPORTED = MappingProxyType(
     {
         "container": "commit",
         "volume": "update",
@@ -142,12 +142,12 @@ def separate(text: str) -> tuple[str, ...] | str:
     if "\n" not in text and (plain or not is_docker_text(text.removeprefix("plan "))):
         return (text,)  # of another verb, which reads it in its own way
     from backends.change.cli.words import separate_commands
-    from backends.change.diagnostic import said
+    from backends.change.diagnostic import format_diagnostic
 
-    found = separate_commands(text)
-    if isinstance(found, tuple):
-        return found
-    return said(found) if "\n" in text else (text,)
+    commands = separate_commands(text)
+    if isinstance(commands, tuple):
+        return commands
+    return format_diagnostic(commands) if "\n" in text else (text,)
 
 
 def is_docker_text(text: str) -> bool:
@@ -163,7 +163,7 @@ def is_docker_line(words: Sequence[str]) -> bool:
     """Tells whether a line without ``docker`` in front is a docker command: a noun and its verb."""
     if len(words) < 2 or words[0] not in NOUNS:
         return False
-    return tuple(words[:2]) in _BY_WORDS or words[1] in _MISSING.get(words[0], "").split()
+    return tuple(words[:2]) in _BY_WORDS or words[1] in _UNSUPPORTED.get(words[0], "").split()
 
 
 def stripped(words: Sequence[str]) -> tuple[str, ...] | None:
@@ -178,7 +178,7 @@ def stripped(words: Sequence[str]) -> tuple[str, ...] | None:
     return tuple(rest[1:]) if rest and rest[0] == "docker" else None
 
 
-def read(words: Sequence[str]) -> Equivalent | str:
+def translate(words: Sequence[str]) -> TranslatedCommand | str:
     """Translates a docker command (without ``docker``); a sentence where there is no view for it, or it is a change."""
     if not words:
         return "docker needs a command, such as service ls."
@@ -190,11 +190,11 @@ def read(words: Sequence[str]) -> Equivalent | str:
     typed = f"docker {' '.join(line.words)}"
     rest = list(words[len(line.words) :])
     if line.raw:
-        return Equivalent(line.verb, words=tuple(rest), typed=typed)
+        return TranslatedCommand(line.verb, args=tuple(rest), typed=typed)
     return _read_options(line, rest, typed)
 
 
-def _read_options(line: DockerLine, rest: list[str], typed: str) -> Equivalent | str:
+def _read_options(line: DockerLine, rest: list[str], typed: str) -> TranslatedCommand | str:
     names: list[str] = []
     filters: list[str] = []
     verb = line.verb
@@ -222,7 +222,7 @@ def _read_options(line: DockerLine, rest: list[str], typed: str) -> Equivalent |
         # `docker images nginx`: what it shows is narrowed.
         filters += names
         names = []
-    return Equivalent(verb, " ".join(filters), tuple(names[:1]), line.kinds, typed=typed)
+    return TranslatedCommand(verb, " ".join(filters), tuple(names[:1]), line.kinds, typed=typed)
 
 
 #: Docker's names of filters where ours differ; a bare word is looked for in the name.
@@ -231,23 +231,23 @@ _FILTERS = MappingProxyType({"name": "", "desired-state": "desired", "status": "
 
 def _filter(text: str) -> str:
     name, _, value = text.partition("=")
-    ours = _FILTERS.get(name)
-    return text if ours is None else f"{ours}={value}" if ours else value
+    field = _FILTERS.get(name)
+    return text if field is None else f"{field}={value}" if field else value
 
 
 def _unknown(words: Sequence[str]) -> str:
     noun, verb = words[0], words[1] if len(words) > 1 else ""
-    if verb in _MISSING.get(noun, "").split():
+    if verb in _UNSUPPORTED.get(noun, "").split():
         return f"docker {noun} {verb} is not available here yet."
-    if noun in _MISSING[""].split():
+    if noun in _UNSUPPORTED[""].split():
         return f"docker {noun} is not available here yet."
     if noun in NOUNS and not verb:
         verbs = [line.words[1] for line in LINES if line.words[0] == noun and len(line.words) == 2]
-        return f"docker {noun} needs one of {', '.join(dict.fromkeys(verbs))}." if verbs else _nothing(words)
-    return _nothing(words)
+        return f"docker {noun} needs one of {', '.join(dict.fromkeys(verbs))}." if verbs else _no_view(words)
+    return _no_view(words)
 
 
-def _nothing(words: Sequence[str]) -> str:
+def _no_view(words: Sequence[str]) -> str:
     typed = " ".join(words[:2])
     near = nearest(typed, (" ".join(line.words) for line in LINES))
     return f"docker {typed} has no view here.{near}"

@@ -18,10 +18,10 @@ from msgspec import Struct
 
 from backends.model import Kind, Snapshot
 from tui.actions.line.near import nearest
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import plain
 
-Test = Callable[[Any, Moment], bool]
+Test = Callable[[Any, RenderContext], bool]
 
 #: For help: what may be written, and what it means.
 EXAMPLES: tuple[tuple[str, str], ...] = (
@@ -48,7 +48,7 @@ _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
 #: Columns whose text changes by itself: words do not look through them, so that texts can be kept.
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
 #: The rows' haystacks that are kept at most; a bigger table than this does not exist here.
-_KEPT = 50_000
+_MAX_CACHED = 50_000
 
 
 class Filter(Struct, frozen=True):
@@ -62,7 +62,7 @@ class Filter(Struct, frozen=True):
     """Plain words that are looked for, for marking hits."""
     plain: bool = False
     """Whether it is made of plain words alone."""
-    figures: frozenset[str] = frozenset()
+    metrics: frozenset[str] = frozenset()
     """Names of the figures that it compares; those of load change by themselves."""
 
     def within(self, other: Filter | None) -> Test | None:
@@ -70,16 +70,16 @@ class Filter(Struct, frozen=True):
         only takes rows away. ``None`` where that is not sure."""
         if other is None or not (self.plain and other.plain):
             return None
-        found = all(
+        narrower = all(
             any(old in new or (old == old.lower() and old in new.lower()) for new in self.words) for old in other.words
         )
-        return other.predicate if found else None
+        return other.predicate if narrower else None
 
     def __bool__(self) -> bool:
         return self.predicate is not _all
 
 
-def _all(_row: Any, _moment: Moment) -> bool:
+def _all(_row: Any, _ctx: RenderContext) -> bool:
     return True
 
 
@@ -92,8 +92,8 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
     tests: list[Test] = []
     words: list[str] = []
     only_words = True
-    figures: set[str] = set()
-    look = _haystack(spec)
+    metrics: set[str] = set()
+    haystack = _haystack(spec)
     terms = split(text)
     if not terms:
         _HAYSTACKS.pop(spec.id, None)
@@ -102,22 +102,22 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
         body = term[1:] if negative else term
         field = _FIELD.fullmatch(body)
         test: Test
-        figure, compared, problem = _measure(body, spec)
+        metric, compared, problem = _measure(body, spec)
         error = error or problem
         if compared is not None:
             test, only_words = compared, False
-            figures.add(figure)
+            metrics.add(metric)
         elif field is not None and not _REGEX.search(field[1]):
             open_end = typing and at == len(terms) - 1 and not text[-1].isspace()
-            found, problem = _field(field[1], field[2], field[3], spec, look, open_end)
-            test, error = found, error or problem
+            field_test, problem = _field(field[1], field[2], field[3], spec, haystack, open_end)
+            test, error = field_test, error or problem
             only_words = False
         elif body.startswith("~") and len(body) > 1:
-            test, only_words = _letters(body[1:], spec), False
+            test, only_words = _fuzzy(body[1:], spec), False
         else:
             matcher, problem = _matcher(body)
             error = error or problem
-            test = look.test(matcher)
+            test = haystack.test(matcher)
             only_words = only_words and not negative and not _REGEX.search(body)
             if not negative:
                 words.append(body)
@@ -125,9 +125,9 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
     if not tests:
         return Filter(_all, error)
     together = tuple(tests)
-    every = lambda row, moment: all(test(row, moment) for test in together)  # noqa: E731
+    every = lambda row, ctx: all(test(row, ctx) for test in together)  # noqa: E731
     predicate = tests[0] if len(tests) == 1 else every
-    return Filter(predicate, error, tuple(words), only_words, frozenset(figures))
+    return Filter(predicate, error, tuple(words), only_words, frozenset(metrics))
 
 
 def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
@@ -140,7 +140,7 @@ def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
     return tuple(names)
 
 
-def values_here(text: str, spec: TableSpec[Any], rows: Iterable[Any], moment: Moment) -> str:
+def available_values(text: str, spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> str:
     """``States here: running 12, failed 3.``: what the first field of a filter could have been, for a list in which
     nothing matches; empty where the filter names no field of the list, or rows have nothing in it."""
     for term in split(text):
@@ -148,12 +148,12 @@ def values_here(text: str, spec: TableSpec[Any], rows: Iterable[Any], moment: Mo
         read = _reader(field[1].lower(), spec) if field is not None else None
         if field is None or read is None or field[2] == "!=" or field[1].lower() == "label":
             continue
-        counts = Counter(value for row in rows if (value := read(row, moment).strip()))
-        most = [f"{value} {count:,}" for value, count in counts.most_common(_VALUES)]
-        more = len(counts) - len(most)
-        if not most:
+        counts = Counter(value for row in rows if (value := read(row, ctx).strip()))
+        top = [f"{value} {count:,}" for value, count in counts.most_common(_VALUES)]
+        more = len(counts) - len(top)
+        if not top:
             return ""
-        return f"{_plural(field[1].capitalize())} here: {', '.join(most)}{f' and {more:,} more' if more else ''}."
+        return f"{_plural(field[1].capitalize())} here: {', '.join(top)}{f' and {more:,} more' if more else ''}."
     return ""
 
 
@@ -208,11 +208,11 @@ def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
     return (lambda _whole, small: word in small), error
 
 
-def _letters(letters: str, spec: TableSpec[Any]) -> Test:
+def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
     """Looks for letters in this order in a row's name, whatever stands between them."""
     pattern = re.compile(".*?".join(map(re.escape, letters)), re.IGNORECASE if letters == letters.lower() else 0)
     name = next((column for column in spec.columns if column.id == "name"), spec.columns[0])
-    return lambda row, moment: pattern.search(_text(name, row, moment)) is not None
+    return lambda row, ctx: pattern.search(_text(name, row, ctx)) is not None
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
@@ -227,43 +227,45 @@ def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], 
 
 
 def _not(test: Test) -> Test:
-    return lambda row, moment: not test(row, moment)
+    return lambda row, ctx: not test(row, ctx)
 
 
-def _field(name: str, sign: str, value: str, spec: TableSpec[Any], look: _Haystack, open_end: bool) -> tuple[Test, str]:
-    wanted = name.lower()
-    turned = sign == "!="
+def _field(
+    name: str, operator: str, value: str, spec: TableSpec[Any], haystack: _Haystack, open_end: bool
+) -> tuple[Test, str]:
+    field = name.lower()
+    negated = operator == "!="
     if open_end and not value:
         return _all, ""
-    if wanted == "label" and "label" not in spec.filters and spec.kind in _LABELLED:
+    if field == "label" and "label" not in spec.filters and spec.kind in _LABELLED:
         test = _label(value, open_end)
-        return (_not(test) if turned else test), ""
-    read = _reader(wanted, spec)
+        return (_not(test) if negated else test), ""
+    read = _reader(field, spec)
     if read is None:
-        matcher, _ = _matcher(f"{name}{sign}{value}")
-        return look.test(matcher), _unknown("field", name, spec, fields(spec))
+        matcher, _ = _matcher(f"{name}{operator}{value}")
+        return haystack.test(matcher), _unknown("field", name, spec, fields(spec))
     matcher, error = matcher_of(value, open_end)
-    if wanted == "label":
+    if field == "label":
         test = _joined_label(read, value, open_end)
     elif not value:
-        test = lambda row, moment: not read(row, moment).strip()  # noqa: E731
+        test = lambda row, ctx: not read(row, ctx).strip()  # noqa: E731
     else:
-        test = lambda row, moment: matcher(text := read(row, moment), text.lower())  # noqa: E731
-    return (_not(test) if turned else test), error
+        test = lambda row, ctx: matcher(text := read(row, ctx), text.lower())  # noqa: E731
+    return (_not(test) if negated else test), error
 
 
-def _unknown(what: str, name: str, spec: TableSpec[Any], known: Iterable[str]) -> str:
-    which = f"{what}s are {', '.join(known)}" if known else "it has none"
-    return f"{spec.title} has no {what} {name}; {which}.{nearest(name.lower(), known)}"
+def _unknown(what: str, name: str, spec: TableSpec[Any], valid: Iterable[str]) -> str:
+    which = f"{what}s are {', '.join(valid)}" if valid else "it has none"
+    return f"{spec.title} has no {what} {name}; {which}.{nearest(name.lower(), valid)}"
 
 
 def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
     """The figure that ``cpu>50%`` compares, and the test; ``None`` for a term that compares nothing of the list. Last,
     what is wrong with it."""
-    found = _MEASURE.fullmatch(term)
-    if found is None:
+    match = _MEASURE.fullmatch(term)
+    if match is None:
         return "", None, ""
-    name, sign, value = found[1].lower(), found[2], found[3]
+    name, sign, value = match[1].lower(), match[2], match[3]
     percent = value.endswith("%") and name in spec.measures
     if percent and f"{name}%" not in spec.measures:
         return name, _all, f"{term} is a part of nothing; write {name}{sign}1m."
@@ -273,23 +275,23 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
         (c.sort for c in counts if name in (c.id, c.title.lower())), None
     )
     if read is None:
-        figures = dict.fromkeys(
+        metrics = dict.fromkeys(
             (*(one for one in spec.measures if one[-1] != "%"), *(c.id for c in counts if not c.group))
         )
-        return name, None, _unknown("figure", found[1], spec, figures)
+        return name, None, _unknown("figure", match[1], spec, metrics)
     number = _NUMBER.fullmatch(value)
     if number is None:
         # All rows stay until there is a number.
         return name, _all, f"{term} compares with no number; write {name}{sign}50 or {name}{sign}1g."
     limit = float(number[1]) * 1024 ** " kmgt".index(number[2].lower() or " ")
-    compare, known = _COMPARES[sign], read
+    compare, read_metric = _COMPARES[sign], read
     # A figure that is not known is below zero, and neither high nor low.
-    return name, lambda row, moment: (at := cast(float, known(row, moment))) >= 0 and compare(at, limit), ""
+    return name, lambda row, ctx: (at := cast(float, read_metric(row, ctx))) >= 0 and compare(at, limit), ""
 
 
-def _reader(name: str, spec: TableSpec[Any]) -> Callable[[Any, Moment], str] | None:
-    for known, reader in spec.filters.items():
-        if known.lower() == name:
+def _reader(name: str, spec: TableSpec[Any]) -> Callable[[Any, RenderContext], str] | None:
+    for field, reader in spec.filters.items():
+        if field.lower() == name:
             return reader
     for column in spec.columns:
         if name in (column.id.lower(), column.title.lower()):
@@ -297,29 +299,29 @@ def _reader(name: str, spec: TableSpec[Any]) -> Callable[[Any, Moment], str] | N
     return None
 
 
-def _text(column: Column[Any], row: Any, moment: Moment) -> str:
-    content = column.cell(row, moment)
+def _text(column: Column[Any], row: Any, ctx: RenderContext) -> str:
+    content = column.cell(row, ctx)
     return content if isinstance(content, str) else plain(content)
 
 
 def _label(value: str, open_end: bool) -> Test:
     """``key`` has it, ``key=value`` has it with that value (whole, as Docker compares)."""
-    key, equals, wanted = value.partition("=")
+    key, equals, expected = value.partition("=")
 
-    def test(row: Any, _moment: Moment) -> bool:
+    def test(row: Any, _ctx: RenderContext) -> bool:
         labels: Mapping[str, str] = getattr(row, "labels", None) or {}
         if equals:
-            found = labels.get(key)
-            return found is not None and (found.startswith(wanted) if open_end else found == wanted)
+            actual = labels.get(key)
+            return actual is not None and (actual.startswith(expected) if open_end else actual == expected)
         return any(name.startswith(key) for name in labels) if open_end else key in labels
 
     return test
 
 
-def _joined_label(read: Callable[[Any, Moment], str], value: str, open_end: bool) -> Test:
+def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
     """The same over a declared field, whose text is ``a=b c=d`` (values may have blanks themselves)."""
-    wanted = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
-    return lambda row, moment: wanted in f" {read(row, moment)} "
+    needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
+    return lambda row, ctx: needle in f" {read(row, ctx)} "
 
 
 class _Haystack:
@@ -333,24 +335,24 @@ class _Haystack:
         self._spec = spec
         self._texts: dict[int, tuple[Any, str, str]] = {}
         self._maps: tuple[object, ...] = ()
-        self._moment: Moment | None = None
+        self._ctx: RenderContext | None = None
 
-    def of(self, row: Any, moment: Moment) -> tuple[str, str]:
+    def of(self, row: Any, ctx: RenderContext) -> tuple[str, str]:
         """The text as it is, and in small letters."""
-        if moment is not self._moment:
-            self._moment = moment
-            self._forget(moment.snapshot)
-        known = self._texts.get(id(row))
-        if known is not None and known[0] is row:
-            return known[1], known[2]
-        whole = self._read(row, moment)
-        if len(self._texts) >= _KEPT:
+        if ctx is not self._ctx:
+            self._ctx = ctx
+            self._invalidate(ctx.snapshot)
+        cached = self._texts.get(id(row))
+        if cached is not None and cached[0] is row:
+            return cached[1], cached[2]
+        whole = self._read(row, ctx)
+        if len(self._texts) >= _MAX_CACHED:
             self._texts.clear()
-        small = whole.lower()
-        self._texts[id(row)] = (row, whole, small)
-        return whole, small
+        lowered = whole.lower()
+        self._texts[id(row)] = (row, whole, lowered)
+        return whole, lowered
 
-    def _forget(self, snapshot: Snapshot) -> None:
+    def _invalidate(self, snapshot: Snapshot) -> None:
         """A text may be made of other objects than the row: it holds as long as none of their kinds changed."""
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
@@ -358,19 +360,19 @@ class _Haystack:
             self._texts.clear()
         self._maps = maps
 
-    def reads(self, spec: TableSpec[Any]) -> bool:
+    def is_for(self, spec: TableSpec[Any]) -> bool:
         """Tells whether it was made for a list."""
         return self._spec is spec
 
     def test(self, matcher: Callable[[str, str], bool]) -> Test:
         """A predicate that looks for one word."""
         of = self.of
-        return lambda row, moment: matcher(*of(row, moment))
+        return lambda row, ctx: matcher(*of(row, ctx))
 
-    def _read(self, row: Any, moment: Moment) -> str:
+    def _read(self, row: Any, ctx: RenderContext) -> str:
         if self._spec.haystack is not None:
-            return self._spec.haystack(row, moment)
-        return "\n".join(_text(column, row, moment) for column in self._spec.columns if column.id not in _TIMED)
+            return self._spec.haystack(row, ctx)
+        return "\n".join(_text(column, row, ctx) for column in self._spec.columns if column.id not in _TIMED)
 
 
 #: By list: each letter typed makes another filter, and none should read all rows again.
@@ -380,10 +382,10 @@ _LISTS = 2
 
 
 def _haystack(spec: TableSpec[Any]) -> _Haystack:
-    found = _HAYSTACKS.pop(spec.id, None)
-    if found is None or not found.reads(spec):
-        found = _Haystack(spec)
-    _HAYSTACKS[spec.id] = found
+    haystack = _HAYSTACKS.pop(spec.id, None)
+    if haystack is None or not haystack.is_for(spec):
+        haystack = _Haystack(spec)
+    _HAYSTACKS[spec.id] = haystack
     while len(_HAYSTACKS) > _LISTS:
         del _HAYSTACKS[next(iter(_HAYSTACKS))]
-    return found
+    return haystack

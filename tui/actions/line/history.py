@@ -6,10 +6,10 @@ from pathlib import Path
 
 from backends import folders
 from backends.redaction import redacted_text
-from tui.frame.line_edit import is_typed
+from tui.frame.line_edit import is_printable
 
 #: Lines kept, in memory and in the file.
-MOST = 500
+MAX_LINES = 500
 
 
 #: Stands in the file for a line break inside a line.
@@ -17,10 +17,10 @@ _BREAK = "\r"
 
 
 def _is_plain(line: str) -> bool:
-    return all(character in "\n\t" or is_typed(character) for character in line)
+    return all(character in "\n\t" or is_printable(character) for character in line)
 
 
-def worth_keeping(line: str) -> bool:
+def is_safe_to_store(line: str) -> bool:
     """Tells whether a line may be kept: one with a value of a name like PASSWORD, TOKEN or KEY may not."""
     return redacted_text(line) == line
 
@@ -42,25 +42,25 @@ class CommandHistory:
 
     def add(self, line: str) -> None:
         """Remembers a line that was run. One with a blank in front is not, as in shells."""
-        kept = line.rstrip()
-        if kept and not kept[0].isspace() and _is_plain(kept):
-            self._lines = [*(known for known in self._lines if known != kept), kept][-MOST:]
+        entry = line.rstrip()
+        if entry and not entry[0].isspace() and _is_plain(entry):
+            self._lines = [*(known for known in self._lines if known != entry), entry][-MAX_LINES:]
             self._write()
-        self.begin()
+        self.reset()
 
     @property
-    def walking(self) -> bool:
+    def browsing(self) -> bool:
         """Tells whether the line shows an earlier one now."""
         return self._at < len(self._lines)
 
-    def begin(self) -> None:
+    def reset(self) -> None:
         """A new line is begun."""
         self._at, self._draft = len(self._lines), ""
 
     def walk(self, step: int, typed: str) -> str | None:
         """The line before (-1) or after (1) that begins with what was typed when the walk began; behind the newest
         stands that itself. ``None`` at the ends."""
-        if not self.walking:
+        if not self.browsing:
             self._draft = typed
         at = self._at + step
         while 0 <= at < len(self._lines):
@@ -68,7 +68,7 @@ class CommandHistory:
                 self._at = at
                 return self._lines[at]
             at += step
-        if step > 0 and self.walking:
+        if step > 0 and self.browsing:
             self._at = len(self._lines)
             return self._draft
         return None
@@ -81,12 +81,12 @@ class CommandHistory:
         except OSError:
             return []
         lines = (line.replace(_BREAK, "\n") for line in text.split("\n"))
-        return [line for line in lines if line and _is_plain(line)][-MOST:]
+        return [line for line in lines if line and _is_plain(line)][-MAX_LINES:]
 
     def _write(self) -> None:
         if self._path is None:
             return
         try:
-            folders.keep(self._path, "".join(f"{line.replace(chr(10), _BREAK)}\n" for line in self._lines))
+            folders.write_private(self._path, "".join(f"{line.replace(chr(10), _BREAK)}\n" for line in self._lines))
         except OSError:
             self._path = None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.actions.line.command import LineContext
 from tui.actions.line.complete_change import docker_start
-from tui.places import Place
+from tui.locations import Location
 
 
 def _words(text: str) -> tuple[str, ...]:
@@ -25,10 +25,10 @@ def has_form(text: str) -> bool:
     return len(words) == 2 and (words[0], words[1]) in BY_WORDS
 
 
-def place_of_line(text: str, known: LineContext) -> Place | str:
+def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
     """Finds the form of a line, to be filled from it; a sentence where there is none."""
-    from backends.change.cli.surroundings import Surroundings
-    from tui.forms.registry import BY_WORDS, form, form_place
+    from backends.change.cli.environment import CommandEnvironment
+    from tui.forms.registry import BY_WORDS, form, form_location
     from tui.forms.values import pasted_line
 
     line = text[docker_start(text)[0] :].strip()
@@ -38,15 +38,15 @@ def place_of_line(text: str, known: LineContext) -> Place | str:
     name = BY_WORDS.get((words[0], words[1])) if len(words) == 2 else None
     if name is None:
         return "This command has no form."
-    engine = known.snapshot.engine
-    pasted = pasted_line(line, Surroundings(api_version=engine.api_version if engine is not None else ""))
+    engine = line_ctx.snapshot.engine
+    pasted = pasted_line(line, CommandEnvironment(api_version=engine.api_version if engine is not None else ""))
     spec = form(name)
     if spec.key_of is None:
         # A bare verb fills nothing; what is wrong in a longer line is said by the form.
-        return form_place(name, None, "" if line.endswith((" ".join(words), spec.verb.typed)) else line)
+        return form_location(name, None, "" if line.endswith((" ".join(words), spec.verb.short_name)) else line)
     if pasted is None or pasted.request is None:
         return "The form needs the name of the object: type it first."
-    key = spec.key_of(pasted.request, known.snapshot)
+    key = spec.key_of(pasted.request, line_ctx.snapshot)
     if key is None:
         return f"{pasted.request.arguments[0]} is not there."
-    return form_place(name, key, line)
+    return form_location(name, key, line)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 
-def nearest(word: str, known: Iterable[str]) -> str:
+def nearest(word: str, choices: Iterable[str]) -> str:
     """`` Did you mean X?`` with a blank in front, or nothing where nothing is near."""
-    candidates = list(dict.fromkeys(known))
+    candidates = list(dict.fromkeys(choices))
     longer = [candidate for candidate in candidates if word and candidate.startswith(word)]
     if longer:
         return f" Did you mean {min(longer, key=len)}?"

@@ -11,7 +11,7 @@ from backends import folders, quoting
 _COMPOSE = re.compile(r"^services:\s*(?:#.*)?$", re.MULTILINE)
 
 
-def kept_compose(text: str) -> str:
+def save_pasted_compose(text: str) -> str:
     """The path of a file with a pasted compose file, quoted for a line; empty for other text, and where no file can be
     written."""
     text = re.sub(r"\r\n?", "\n", text)  # as terminals send it
@@ -19,7 +19,7 @@ def kept_compose(text: str) -> str:
         return ""
     path = os.path.join(folders.state(), f"pasted-{sha256(text.encode()).hexdigest()[:8]}.yaml")
     try:
-        folders.keep(path, text)
+        folders.write_private(path, text)
     except OSError:
         return ""
     return quoting.quote(path)

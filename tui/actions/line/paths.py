@@ -8,11 +8,11 @@ import socket
 from itertools import islice
 
 from backends import folders, own_container
-from backends.local_machine import elsewhere
+from backends.local_machine import why_not_local
 from backends.model import Snapshot
 
 #: Entries of a folder that are looked at, and paths that are offered.
-LOOKED, OFFERED = 2000, 50
+MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 
 
 def paths(typed: str) -> tuple[tuple[str, str], ...]:
@@ -20,25 +20,25 @@ def paths(typed: str) -> tuple[tuple[str, str], ...]:
     Empty where the folder cannot be read. A ``~`` at the begin is written out: nobody reads it later."""
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):
-        head = folders.whole(head)
+        head = folders.expand(head)
     folder = head + slash or "."
-    found: list[tuple[str, str]] = []
+    matches: list[tuple[str, str]] = []
     try:
         with os.scandir(folder) as entries:
-            for entry in islice(entries, LOOKED):
+            for entry in islice(entries, MAX_SCANNED):
                 if not entry.name.startswith(name) or (entry.name.startswith(".") and not name.startswith(".")):
                     continue
                 is_folder = entry.is_dir()
-                found.append(
+                matches.append(
                     (f"{head}{slash}{entry.name}{'/' if is_folder else ''}", "folder" if is_folder else "file")
                 )
     except (OSError, ValueError):
         return ()
-    return tuple(sorted(found)[:OFFERED])
+    return tuple(sorted(matches)[:MAX_SUGGESTED])
 
 
-def engine_here(endpoint: str, snapshot: Snapshot) -> bool:
+def is_local_engine(endpoint: str, snapshot: Snapshot) -> bool:
     """Tells whether the engine at an endpoint is known to see the files that we see."""
     if own_container.inside():
         return False
-    return snapshot.engine is not None and not elsewhere(endpoint, snapshot.engine, socket.gethostname())
+    return snapshot.engine is not None and not why_not_local(endpoint, snapshot.engine, socket.gethostname())

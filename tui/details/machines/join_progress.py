@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from types import MappingProxyType
 
-from backends.joining.board import JoinCandidate
 from backends.joining.join import STEPS, JoinPhase
+from backends.joining.join_queue import JoinCandidate
 from tui.frame import titles
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import duration
 from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
 
-_STEP_WORDS = MappingProxyType(
+_STEP_LABELS = MappingProxyType(
     {
         "connect": "connect",
         "token": "token read",
@@ -34,7 +34,7 @@ def rule(title: str, note: str, cells: int) -> Line:
     return cut_line(((head, "muted"), ("─" * max(0, room), "line"), (tail, "muted")), cells)
 
 
-def joining_rows(row: JoinCandidate, moment: Moment, cells: int) -> list[Line]:
+def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
     """Progress of a join: its steps, its result, the options."""
     progress = row.progress
     assert progress is not None
@@ -46,43 +46,45 @@ def joining_rows(row: JoinCandidate, moment: Moment, cells: int) -> list[Line]:
         JoinPhase.GAVE_UP: "err",
         JoinPhase.JOINED: "strong",
     }.get(progress.phase, "")
-    out += [((f"  {text}", tone),) for text in wrap(progress.sentence, room)] if progress.sentence else []
+    out += [((f"  {text}", tone),) for text in wrap(progress.message, room)] if progress.message else []
     if progress.phase in (JoinPhase.PENDING, JoinPhase.GAVE_UP):
-        out += pending_rows(row, moment, cells)
+        out += pending_rows(row, ctx, cells)
     elif progress.hint:
         out += [((f"  {text}", "muted"),) for text in wrap(progress.hint, room)]
-    if progress.said and progress.said not in progress.sentence:
-        out += [BLANK, *(((f"  {text}", "muted"),) for text in wrap(f"Engine: {progress.said}", room))]
+    if progress.engine_error and progress.engine_error not in progress.message:
+        out += [BLANK, *(((f"  {text}", "muted"),) for text in wrap(f"Engine: {progress.engine_error}", room))]
     if progress.phase is JoinPhase.JOINED:
         out += [BLANK, line("  ", titles.keys(("esc", "back to Nodes"), ("a", "another machine")))]
     return [*out, BLANK, *command_rows(row, cells)]
 
 
-def pending_rows(row: JoinCandidate, moment: Moment, cells: int) -> list[Line]:
+def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
     """State of a pending join, and the options."""
     progress = row.progress
     if progress is None:
         return []
-    since = duration(max(0, int(moment.now - progress.began)))
-    there = progress.there or "no answer yet"
+    since = duration(max(0, int(ctx.now - progress.started_at)))
+    node_state = progress.node_state or "no answer yet"
     host, _, port = progress.remote.rpartition(":")
     end = f"cancels the join: docker swarm leave --force on {row.name}; it is a plain engine again"
-    ways: tuple[tuple[str, str], ...] = (
+    options: tuple[tuple[str, str], ...] = (
         ("1", end),
         ("2", f"rotates the {progress.role} token: the join can no longer succeed, wherever {row.name} is"),
         ("", f"or open {port}/tcp on {host} for it: it keeps trying for up to a minute and then joins by itself"),
     )
     if progress.phase is JoinPhase.GAVE_UP:
-        ways = (("", f"Open {port}/tcp on {host} for it, then:"), ("1", f"{end}, and can join again"))
+        options = (("", f"Open {port}/tcp on {host} for it, then:"), ("1", f"{end}, and can join again"))
     out: list[Line] = [BLANK]
-    for key, text in ways:
+    for key, text in options:
         for index, part in enumerate(wrap(text, max(20, cells - 6))):
             out.append(line((f"  {key if index == 0 else '':<3}", "strong bold"), part))
-    asked = f"   checked {duration(max(0, int(moment.now - progress.asked)))} ago, every 5 s" if progress.asked else ""
+    checked = (
+        f"   checked {duration(max(0, int(ctx.now - progress.polled_at)))} ago, every 5 s" if progress.polled_at else ""
+    )
     return [
         *out,
         BLANK,
-        line(("  there     ", "muted"), (f"{sym('look')} ", "warn"), f"{there}, for {since}", (asked, "muted")),
+        line(("  there     ", "muted"), (f"{sym('look')} ", "warn"), f"{node_state}, for {since}", (checked, "muted")),
         line(("  here      ", "muted"), f"no node {row.name} in the list"),
     ]
 
@@ -101,25 +103,25 @@ def _steps(row: JoinCandidate, cells: int) -> list[Line]:
             mark = (f"{sym('fail')} ", "err")
         else:
             mark = (f"{sym('ended')} ", "faint")
-        spans.append((mark, (_STEP_WORDS[name], "" if name in progress.done else "muted")))
+        spans.append((mark, (_STEP_LABELS[name], "" if name in progress.done else "muted")))
     needed = [line_width(one) for one in spans]
     gap = min(6, (cells - 2 - sum(needed)) // len(STEPS))
     if gap < 1:
         return [line("  ", *one) for one in spans]
     bars: list[Span] = [("  ", "")]
-    words: list[Span] = [("  ", "")]
-    for name, one, size in zip(STEPS, spans, needed, strict=True):
+    labels: list[Span] = [("  ", "")]
+    for name, step, size in zip(STEPS, spans, needed, strict=True):
         bars += [(sym("heavy") * (size + max(0, gap - 2)), "ok" if name in progress.done else "line")]
         bars.append((" " * min(gap, 2), ""))
-        words += fit(one, size + gap)
-    return [tuple(bars), tuple(words)]
+        labels += fit(step, size + gap)
+    return [tuple(bars), tuple(labels)]
 
 
 def command_rows(row: JoinCandidate, cells: int) -> list[Line]:
     """The docker command that the join equals; nothing before it is joined."""
     if row.progress is None or not row.progress.command:
         return []
-    told = "Any machine with the token can join; it never appears in a log, the journal or a process list."
+    note = "Any machine with the token can join; it never appears in a log, the journal or a process list."
     out = [rule("Equivalent command", "", cells)]
     out += wrap_line(((f"  {row.progress.command}", ""),), cells, indent=4)
-    return [*out, BLANK, *(((f"  {text}", "faint"),) for text in wrap(told, max(20, cells - 4)))]
+    return [*out, BLANK, *(((f"  {text}", "faint"),) for text in wrap(note, max(20, cells - 4)))]

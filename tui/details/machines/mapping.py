@@ -6,21 +6,21 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from backends.folders import short as short_path
+from backends.folders import abbreviate as short_path
 from backends.model import Node
-from tui.details.asking import field_row
 from tui.details.machines.reach import address, facts_grid, reached_line, step_rows
 from tui.details.sheet import Sheet
+from tui.details.ssh_prompts import field_row
 from tui.frame.line_edit import LineEdit
 from tui.frame.mapping import FIELDS, SUDO, MappingDraft, entry_lines, problem, ssh_line
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, fit, wrap, wrap_line
 from tui.text.span import BLANK, Line, line
 
 if TYPE_CHECKING:
     from backends.ssh.report import Reach
-    from backends.ssh.target import Target
+    from backends.ssh.target import SshTarget
 
 #: Cells of the labels of the form.
 _LABEL = 9
@@ -28,7 +28,7 @@ _LABEL = 9
 _SOURCE, _ROOMY = 20, 48
 _LABELS = {"host": "Host", "port": "Port", "user": "User", "key": "Key", "jump": "Jump", "socket": "Socket"}
 _LABELS |= {"sudo": "Sudo", "name": "For"}
-_USUAL = {"jump": "directly", "socket": "/var/run/docker.sock", "key": "the agent's, then ~/.ssh/id_*"}
+_DEFAULTS = {"jump": "directly", "socket": "/var/run/docker.sock", "key": "the agent's, then ~/.ssh/id_*"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class MappingForm:
     """Names that the entry may have."""
     path: str
     active: bool = True
-    target: Target | None = None
+    target: SshTarget | None = None
     """Login in use: its values are shown in empty fields."""
     hostname: str = ""
     save_key: str = "^s"
@@ -55,13 +55,13 @@ def form_rows(form: MappingForm, cells: int) -> tuple[list[Line], list[int]]:
     facts = {fact.field: fact for fact in form.target.facts} if form.target is not None else {}
     defaults = {field: fact.value for field, fact in facts.items()}
     rows: list[Line] = [BLANK]
-    begins: list[int] = []
+    starts: list[int] = []
     for number, field in enumerate(FIELDS):
-        begins.append(len(rows))
+        starts.append(len(rows))
         rows += _field(form, field, form.active and number == form.at, defaults, facts, cells)
     rows.append(BLANK)
     button = form.active and form.at == len(FIELDS)
-    begins.append(len(rows))
+    starts.append(len(rows))
     changed = form.draft != form.saved
     save = ("  Save  ", "onaccent on_accent bold" if button else "strong on_field")
     rows.append(
@@ -70,11 +70,11 @@ def form_rows(form: MappingForm, cells: int) -> tuple[list[Line], list[int]]:
     rows.append(BLANK)
     same = form.draft == form.saved
     rows += _wrapped(f"Saved in {short_path(form.path)}", cells, "strong bold")
-    for text in entry_lines(form.draft, same=same):
+    for text in entry_lines(form.draft, unchanged=same):
         rows += _wrapped(text, cells, "muted")
     rows += [*_wrapped("Passwords and passphrases are never stored.", cells, "faint"), BLANK]
     by_hand = ssh_line(form.draft, form.target, form.hostname)
-    return [*rows, (("Equal command", "strong bold"),), *_wrapped(by_hand, cells)], begins
+    return [*rows, (("Equal command", "strong bold"),), *_wrapped(by_hand, cells)], starts
 
 
 def _wrapped(text: str, cells: int, style: str = "") -> list[Line]:
@@ -82,17 +82,17 @@ def _wrapped(text: str, cells: int, style: str = "") -> list[Line]:
 
 
 def _field(
-    form: MappingForm, field: str, here: bool, defaults: Mapping[str, str], facts: Mapping[str, object], cells: int
+    form: MappingForm, field: str, selected: bool, defaults: Mapping[str, str], facts: Mapping[str, object], cells: int
 ) -> list[Line]:
     value = form.draft.value(field)
     changed = value != form.saved.value(field)
     mark = (sym("marked") if changed else " ", "accent")
-    head = line(mark, " ", *fit(((_LABELS[field], "strong bold" if here else "muted"),), _LABEL - 2))
+    head = line(mark, " ", *fit(((_LABELS[field], "strong bold" if selected else "muted"),), _LABEL - 2))
     source = _source(field, value, facts)
     room = max(12, cells - _LABEL - (_SOURCE + 2 if cells >= _ROOMY else 0))
     if field in ("sudo", "name"):
-        body = _choice(form, field, value, here, room)
-    elif here:
+        body = _choice(form, field, value, selected, room)
+    elif selected:
         body = field_row(form.edit, room, hidden=False, active=True)
     elif value:
         body = line((" ", "on_field"), *((t, "strong on_field") for t, _ in fit(((value, ""),), room - 1)))
@@ -101,28 +101,28 @@ def _field(
         shown = "" if shown == "none" else shown
         body = line(
             (" ", "on_field"),
-            *((t, "muted on_field") for t, _ in fit(((shown or _USUAL.get(field, ""), ""),), room - 1)),
+            *((t, "muted on_field") for t, _ in fit(((shown or _DEFAULTS.get(field, ""), ""),), room - 1)),
         )
     tail = line("  ", *fit(((source, "muted"),), _SOURCE)) if cells >= _ROOMY else ()
-    return [(*head, *body, *tail), *_below(form, field, here, changed, cells)]
+    return [(*head, *body, *tail), *_below(form, field, selected, changed, cells)]
 
 
-def _below(form: MappingForm, field: str, here: bool, changed: bool, cells: int) -> list[Line]:
+def _below(form: MappingForm, field: str, selected: bool, changed: bool, cells: int) -> list[Line]:
     """The error of a field, its old value, or its help; at least one row, so that nothing jumps."""
-    wrong = problem(form.draft, field)
-    if wrong:
-        rows = wrap(f"{sym('fail')} {wrong}", max(10, cells - _LABEL))
+    error = problem(form.draft, field)
+    if error:
+        rows = wrap(f"{sym('fail')} {error}", max(10, cells - _LABEL))
         return [line(" " * _LABEL, (row, "err")) for row in rows]
-    was = f"was {form.saved.value(field) or 'empty'}" if changed else _about(field) if here else ""
-    return [cut_line(line(" " * _LABEL, (was, "faint")), cells)]
+    note = f"was {form.saved.value(field) or 'empty'}" if changed else _help(field) if selected else ""
+    return [cut_line(line(" " * _LABEL, (note, "faint")), cells)]
 
 
-def _choice(form: MappingForm, field: str, value: str, here: bool, room: int) -> Line:
-    words = {"": "general setting", "yes": "yes", "no": "no"}
-    options = [(one, words[one]) for one in SUDO] if field == "sudo" else [(name, name) for name in form.names]
-    style = "strong on_fieldf" if here else "on_field"
+def _choice(form: MappingForm, field: str, value: str, selected: bool, room: int) -> Line:
+    labels = {"": "general setting", "yes": "yes", "no": "no"}
+    options = [(one, labels[one]) for one in SUDO] if field == "sudo" else [(name, name) for name in form.names]
+    style = "strong on_fieldf" if selected else "on_field"
     shown = next((word for one, word in options if one == value), value)
-    arrows = ("← → ", f"muted {style.split()[-1]}") if here and len(options) > 1 else (" ", style)
+    arrows = ("← → ", f"muted {style.split()[-1]}") if selected and len(options) > 1 else (" ", style)
     return line(arrows, *((t, style) for t, _ in fit(((shown, ""),), max(4, room - len(arrows[0])))))
 
 
@@ -134,7 +134,7 @@ def _source(field: str, value: str, facts: Mapping[str, object]) -> str:
     return str(getattr(facts.get(field), "source", ""))
 
 
-def _about(field: str) -> str:
+def _help(field: str) -> str:
     return {
         "host": "name or address; empty takes the node's own",
         "port": "1 to 65535; empty as in ssh_config",
@@ -147,20 +147,20 @@ def _about(field: str) -> str:
     }[field]
 
 
-def story_rows(
-    node: Node, reach: Reach | None, tested: Reach | None, trying: str, moment: Moment, cells: int
+def login_rows(
+    node: Node, reach: Reach | None, tested: Reach | None, trying: str, ctx: RenderContext, cells: int
 ) -> list[Line]:
     """Origin of the present login of a node; above it the result of a test of the draft."""
-    sheet = Sheet(moment, cells, label=11)
+    sheet = Sheet(ctx, cells, label=11)
     if trying:
         sheet.text((f"{sym('changing')} ", "chg"), trying)
         sheet.gap()
     elif tested is not None:
         _tested(sheet, tested)
-    sheet.fact("now", reached_line(node, moment))
+    sheet.fact("now", reached_line(node, ctx))
     used = reach.link.target if reach is not None and reach.link is not None else None
     if reach is None or (used is None and not reach.targets):
-        sheet.text(("Not needed so far; ", "muted"), (moment.hint("t"), "strong bold"), (" connects.", "muted"))
+        sheet.text(("Not needed so far; ", "muted"), (ctx.hint("t"), "strong bold"), (" connects.", "muted"))
         return list(sheet.lines)
     target = used or reach.targets[0]
     sheet.fact("login", address(target), (f"  {reach.link.login}" if reach.link is not None else "", "muted"))
@@ -169,8 +169,8 @@ def story_rows(
     if reach.problem is not None:
         sheet.fact("why", (str(reach.problem), "err"))
         sheet.fact("to fix it", reach.problem.hint)
-    for sentence in reach.passed_over:
-        sheet.fact("passed over", (sentence, "muted"))
+    for message in reach.skipped:
+        sheet.fact("passed over", (message, "muted"))
     sheet.head("Sources", "the first one wins")
     sheet.rows += facts_grid(target, cells)[1:]
     if reach.steps:

@@ -11,7 +11,7 @@ from backends.quoting import command_line
 from tui.details.machines.join_progress import rule
 from tui.frame.titles import keys
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import duration, plural
 from tui.text.fit import wrap, wrap_line
 from tui.text.span import BLANK, Line, line
@@ -38,43 +38,43 @@ class Secrets:
     """Error of the request."""
 
 
-def tokens_rows(secrets: Secrets, moment: Moment, cells: int) -> list[Line]:
+def tokens_rows(secrets: Secrets, ctx: RenderContext, cells: int) -> list[Line]:
     """The page at a width."""
-    snapshot, shown = moment.snapshot, partial(_key, moment)
+    snapshot, shown = ctx.snapshot, partial(_key, ctx)
     address = join_address(snapshot)
     room = max(20, cells - 4)
     out: list[Line] = [BLANK]
-    told = f"Whoever has a token and reaches {address or 'a manager'} can add a machine to this swarm."
-    out += [((f"  {text}", "strong bold"),) for text in wrap(told, room)]
+    warning = f"Whoever has a token and reaches {address or 'a manager'} can add a machine to this swarm."
+    out += [((f"  {text}", "strong bold"),) for text in wrap(warning, room)]
     if secrets.problem:
         out += [BLANK, *(((f"  {text}", "err"),) for text in wrap(f"{sym('fail')} {secrets.problem}", room))]
     for which, title, name, show, copy in (
         (WORKER, "To join as a worker", "worker", "w", "c"),
         (MANAGER, "To join as a manager", "manager", "m", "C"),
     ):
-        out += _secret(which, title, shown("show-" + name, show), secrets, moment, cells)
+        out += _secret(which, title, shown("show-" + name, show), secrets, ctx, cells)
         joins = command_line("docker swarm join --token •••", *filter(None, [address]))
         out += _fact("line", line(joins, "   ", keys((shown("copy-" + name, copy), "copies it with the token"))), room)
     autolock = snapshot.swarm is not None and snapshot.swarm.autolock
     if autolock:
-        out += _secret(UNLOCK, "To unlock a restarted manager", shown("show-unlock", "u"), secrets, moment, cells)
+        out += _secret(UNLOCK, "To unlock a restarted manager", shown("show-unlock", "u"), secrets, ctx, cells)
         out += _fact("copy", line(keys((shown("copy-unlock", "k"), "copies it unseen"))), room)
-    out += _rotate(autolock, moment, cells)
-    out += _swarm(autolock, moment, cells)
+    out += _rotate(autolock, ctx, cells)
+    out += _swarm(autolock, ctx, cells)
     return out
 
 
-def _key(moment: Moment, name: str, default: str) -> str:
+def _key(ctx: RenderContext, name: str, default: str) -> str:
     """The key of an action of the page, as shown."""
-    return moment.keys.get(f"tokens.{name}", default)
+    return ctx.keys.get(f"tokens.{name}", default)
 
 
-def _secret(which: str, title: str, show: str, secrets: Secrets, moment: Moment, cells: int) -> list[Line]:
-    here = secrets.which == which
-    left = max(0, min(round(SHOWN_FOR), round(secrets.until - moment.now)))
-    out: list[Line] = [BLANK, rule(title, f"shown, hides in {left} s" if here else "hidden", cells)]
+def _secret(which: str, title: str, show: str, secrets: Secrets, ctx: RenderContext, cells: int) -> list[Line]:
+    revealed = secrets.which == which
+    left = max(0, min(round(SHOWN_FOR), round(secrets.until - ctx.now)))
+    out: list[Line] = [BLANK, rule(title, f"shown, hides in {left} s" if revealed else "hidden", cells)]
     label = "key" if which == UNLOCK else "token"
-    if not here:
+    if not revealed:
         text = line((_PREFIX[which] + DOTS, "muted"), "  ", keys((show, "shows it")))
         return [*out, *_fact(label, text, cells)]
     room = max(20, cells - 16)
@@ -90,11 +90,11 @@ def _fact(label: str, value: Line, cells: int) -> list[Line]:
     return [line((f"  {label if number == 0 else '':<11} ", "muted"), *row) for number, row in enumerate(rows)]
 
 
-def _rotate(autolock: bool, moment: Moment, cells: int) -> list[Line]:
-    nodes = len(moment.snapshot.nodes)
+def _rotate(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
+    nodes = len(ctx.snapshot.nodes)
     room = max(20, cells - 4)
     out: list[Line] = [BLANK, rule("Rotate", "creates a new one; the old one is invalid at once", cells)]
-    shown = partial(_key, moment)
+    shown = partial(_key, ctx)
     pairs = [(shown("rotate-worker", "r"), "worker token"), (shown("rotate-manager", "R"), "manager token")]
     pairs += [(shown("rotate-unlock", "U"), "unlock key")] if autolock else []
     out += _fact("key", line(keys(*pairs, (shown("authority", "A"), "certificate authority"))), room)
@@ -105,51 +105,53 @@ def _rotate(autolock: bool, moment: Moment, cells: int) -> list[Line]:
     return out
 
 
-def _swarm(autolock: bool, moment: Moment, cells: int) -> list[Line]:
-    swarm = moment.snapshot.swarm
+def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
+    swarm = ctx.snapshot.swarm
     room = max(20, cells - 4)
     out: list[Line] = [BLANK, rule("This swarm", "", cells)]
-    turns = _key(moment, "autolock", "L")
+    toggle_key = _key(ctx, "autolock", "L")
     if autolock:
-        told = line(
-            (f"{sym('check')} ", "ok"), "on: a restarted manager needs the unlock key   ", keys((turns, "turns it off"))
+        status = line(
+            (f"{sym('check')} ", "ok"),
+            "on: a restarted manager needs the unlock key   ",
+            keys((toggle_key, "turns it off")),
         )
     else:
-        told = line("off: a restarted manager needs no key   ", keys((turns, "turns it on")))
-    out += _fact("autolock", told, room)
+        status = line("off: a restarted manager needs no key   ", keys((toggle_key, "turns it on")))
+    out += _fact("autolock", status, room)
     if swarm is not None:
         settings = (
             f"task history {swarm.task_history}, heartbeat {swarm.heartbeat:g} s, certificates "
             f"{duration(swarm.cert_expiry)}   "
         )
-        out += _fact("settings", line(settings, keys((_key(moment, "settings", "E"), "edits"))), room)
+        out += _fact("settings", line(settings, keys((_key(ctx, "settings", "E"), "edits"))), room)
         if swarm.root_rotation:
             out += _fact("authority", line((f"{sym('changing')} ", "chg"), "rotation in progress"), room)
         elif swarm.ca_expires is not None:
-            left = swarm.ca_expires - moment.now
+            left = swarm.ca_expires - ctx.now
             style = "warn" if left < 30 * 86400 else ""
             valid = f"valid for {duration(left)}   " if left > 0 else "expired   "
-            out += _fact("authority", line((valid, style), keys((_key(moment, "authority", "A"), "rotates it"))), room)
+            out += _fact("authority", line((valid, style), keys((_key(ctx, "authority", "A"), "rotates it"))), room)
     out += _fact(
         "leave",
-        line("this node leaves the swarm, after its plan   ", keys((_key(moment, "leave", "X"), "plans it"))),
+        line("this node leaves the swarm, after its plan   ", keys((_key(ctx, "leave", "X"), "plans it"))),
         room,
     )
     return out
 
 
-def secret_of(answer: object, which: str) -> str:
+def secret_of(response: object, which: str) -> str:
     """The secret in the engine's answer to ``GET /swarm`` or ``GET /swarm/unlockkey``; empty where it has none."""
-    if not isinstance(answer, Mapping):
+    if not isinstance(response, Mapping):
         return ""
     if which == UNLOCK:
-        return str(answer.get("UnlockKey") or "")
-    tokens = answer.get("JoinTokens")
+        return str(response.get("UnlockKey") or "")
+    tokens = response.get("JoinTokens")
     return str(tokens.get(which.capitalize()) or "") if isinstance(tokens, Mapping) else ""
 
 
-def copied(which: str, secret: str, moment: Moment) -> str:
+def copied(which: str, secret: str, ctx: RenderContext) -> str:
     """Text to copy: the whole docker command, or the key."""
     if which == UNLOCK:
         return secret
-    return command_line("docker swarm join --token", secret, *filter(None, [join_address(moment.snapshot)]))
+    return command_line("docker swarm join --token", secret, *filter(None, [join_address(ctx.snapshot)]))

@@ -15,7 +15,7 @@ from backends.traffic.unused import is_up
 from tui.details.network.model import Canvas
 from tui.details.network.network import addresses
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import plural
 from tui.text.clean import clean
 from tui.text.fit import cut_text, width
@@ -30,7 +30,7 @@ _HEAD = 2
 Side = Key | None
 
 
-class _Pair(NamedTuple):
+class _BusPair(NamedTuple):
     """All connections between two over one network."""
 
     caller: Side
@@ -39,12 +39,12 @@ class _Pair(NamedTuple):
     now: int
 
     @property
-    def said(self) -> str:
+    def label(self) -> str:
         """Open connections; a dot where all have closed."""
         return str(self.now or "·")
 
 
-class _Map:
+class _CallGraph:
     """Who talks to whom, worked out once for all drawings of it."""
 
     def __init__(self, traffic: Traffic, snapshot: Snapshot) -> None:
@@ -54,27 +54,27 @@ class _Map:
         for flow in traffic.flows:
             if flow.caller.key != flow.called.key:
                 counts[flow.caller.key, flow.called.key, flow.network] += flow.now
-        self.pairs = sorted((_Pair(*sides, now) for sides, now in counts.items()), key=lambda pair: -pair.now)
+        self.pairs = sorted((_BusPair(*sides, now) for sides, now in counts.items()), key=lambda pair: -pair.now)
         """The most connections first."""
-        calls, self._beside = defaultdict[Side, list[Side]](list), defaultdict[Side, list[Side]](list)
+        calls, self._neighbours = defaultdict[Side, list[Side]](list), defaultdict[Side, list[Side]](list)
         for pair in self.pairs:
             calls[pair.caller].append(pair.called)
-            self._beside[pair.caller].append(pair.called)
-            self._beside[pair.called].append(pair.caller)
-        silent = sorted((one.key for one in snapshot.services.values() if is_up(one)), key=self.name)
+            self._neighbours[pair.caller].append(pair.called)
+            self._neighbours[pair.called].append(pair.caller)
+        running = sorted((one.key for one in snapshot.services.values() if is_up(one)), key=self.name)
         self._order = dict[Side, None]()
         """Callers before those they call, along the most connections from the outside on; then who is silent."""
-        for start in (*([None] if None in calls else ()), *calls, *silent):
-            ahead = [start]
-            while ahead:
-                one = ahead.pop()
-                if one not in self._order:
-                    self._order[one] = None
-                    ahead += reversed(calls.get(one, ()))
+        for start in (*([None] if None in calls else ()), *calls, *running):
+            stack = [start]
+            while stack:
+                side = stack.pop()
+                if side not in self._order:
+                    self._order[side] = None
+                    stack += reversed(calls.get(side, ()))
 
-    def talks(self, side: Side) -> bool:
+    def has_traffic(self, side: Side) -> bool:
         """Whether it has any connection."""
-        return side in self._beside
+        return side in self._neighbours
 
     def name(self, side: Side) -> tuple[str, str]:
         """Stack and short name."""
@@ -88,40 +88,40 @@ class _Map:
         """All in their order. Where not all have room: the one in focus, those it talks with, those that these talk
         with, and so on."""
         near = [focus] if focus in self._order else []
-        for one in near:
+        for side in near:
             if len(near) < room < len(self._order):
-                near += [other for other in dict.fromkeys(self._beside.get(one, ())) if other not in near]
+                near += [other for other in dict.fromkeys(self._neighbours.get(side, ())) if other not in near]
         chosen = set(list(dict.fromkeys((*near, *self._order)))[:room])
         return [one for one in self._order if one in chosen]
 
 
-_MAP: Memo[_Map] = Memo()
+_MAP: Memo[_CallGraph] = Memo()
 
 
-def _map(traffic: Traffic, snapshot: Snapshot) -> _Map:
-    return _MAP.get((traffic, snapshot.services), lambda: _Map(traffic, snapshot))
+def _call_graph(traffic: Traffic, snapshot: Snapshot) -> _CallGraph:
+    return _MAP.get((traffic, snapshot.services), lambda: _CallGraph(traffic, snapshot))
 
 
-def buses(traffic: Traffic, moment: Moment, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
+def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
     """The drawing in ``height`` rows of ``cells`` cells; the one in ``focus`` is in the accent."""
-    known, snapshot = relations(moment.snapshot), moment.snapshot
-    drawn = _map(traffic, snapshot)
+    related, snapshot = relations(ctx.snapshot), ctx.snapshot
+    graph = _call_graph(traffic, snapshot)
     room = cells - _LABELS - 2 * _FIRST
-    sides = drawn.sides(focus, max(1, room // _STEP + 1))
+    sides = graph.sides(focus, max(1, room // _STEP + 1))
     step = max(_STEP, min(_WIDEST, room // max(1, len(sides) - 1)))
     at = {side: _LABELS + _FIRST + step * index for index, side in enumerate(sides)}
     services = {side: snapshot.services.get(side.id) for side in sides if side is not None}
     joined: dict[Side, set[str]] = {
-        side: {network.name for network in known.networks_of(service)} if service is not None else set()
+        side: {network.name for network in related.networks_of(service)} if service is not None else set()
         for side, service in services.items()
     }
-    lanes = defaultdict[str, list[list[_Pair]]](list)
-    for pair in drawn.pairs:
+    lanes = defaultdict[str, list[list[_BusPair]]](list)
+    for pair in graph.pairs:
         if pair.caller in at and pair.called in at:
             _into_lane(lanes[pair.network], pair, at)
             for side in (pair.caller, pair.called):
                 joined.setdefault(side, set()).add(pair.network)
-    elsewhere = {pair.network for pair in drawn.pairs} - lanes.keys()
+    elsewhere = {pair.network for pair in graph.pairs} - lanes.keys()
     swarm = (one.name for one in snapshot.networks.values() if one.is_swarm and not one.config_only)
     on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*lanes, *swarm))}
     on = {name: there for name, there in on.items() if there or name not in elsewhere}
@@ -129,9 +129,15 @@ def buses(traffic: Traffic, moment: Moment, focus: Side, cells: int, height: int
     canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} calls now {sym('heavy')}{sym('more')}", "faint")
     canvas.text(2, 1, "NETWORK", "muted")
     for side, x in at.items():
-        for row, word in enumerate(drawn.name(side)):
+        for row, word in enumerate(graph.name(side)):
             shown = cut_text(word, step - 1, "m")
-            tone = "onaccent on_accent bold" if row and side == focus else "" if row and drawn.talks(side) else "muted"
+            tone = (
+                "onaccent on_accent bold"
+                if row and side == focus
+                else ""
+                if row and graph.has_traffic(side)
+                else "muted"
+            )
             canvas.text(x - width(shown) // 2, row, shown, tone)
     tops = _tops(on, lanes, at, focus, height)
     ends = {side: max((top for name, top in tops.items() if side in on[name]), default=0) for side in at}
@@ -153,7 +159,7 @@ def buses(traffic: Traffic, moment: Moment, focus: Side, cells: int, height: int
             for pair in lane:
                 _arrow(canvas, row, at[pair.caller], at[pair.called], pair, focus in (pair.caller, pair.called))
         if lanes[name]:
-            canvas.text(2, top + 1, *_note(name, moment))
+            canvas.text(2, top + 1, *_note(name, ctx))
         elif not on[name]:
             canvas.text(_LABELS + 3, top, " nobody talked here ", "muted")
     if len(tops) < len(on):
@@ -163,7 +169,7 @@ def buses(traffic: Traffic, moment: Moment, focus: Side, cells: int, height: int
 
 def _tops(
     on: Mapping[str, Sequence[Side]],
-    lanes: Mapping[str, Sequence[Sequence[_Pair]]],
+    lanes: Mapping[str, Sequence[Sequence[_BusPair]]],
     at: Mapping[Side, int],
     focus: Side,
     height: int,
@@ -171,38 +177,38 @@ def _tops(
     """The row of each network, along its callers. Where not all have room, those of the one in focus come first, and
     the last row stays free."""
 
-    def place(name: str) -> tuple[bool, int, str]:
+    def sort_key(name: str) -> tuple[bool, int, str]:
         callers = [pair.caller for lane in lanes[name] for pair in lane]
         return not callers, min((at[side] for side in callers), default=0), name
 
-    order = sorted(on, key=place)
+    order = sorted(on, key=sort_key)
     if sum(1 + len(lanes[name]) for name in order) > height - _HEAD:
-        left, kept = height - _HEAD - 1, set[str]()
+        left, visible = height - _HEAD - 1, set[str]()
         for name in sorted(order, key=lambda name: focus not in on[name]):
             if 1 + len(lanes[name]) <= left:
                 left -= 1 + len(lanes[name])
-                kept.add(name)
-        order = [name for name in order if name in kept]
+                visible.add(name)
+        order = [name for name in order if name in visible]
     tops, y = dict[str, int](), _HEAD
     for name in order:
         tops[name], y = y, y + 1 + len(lanes[name])
     return tops
 
 
-def _note(name: str, moment: Moment) -> tuple[str, str]:
+def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
     """What is special about a network, and its style."""
-    network = relations(moment.snapshot).network(name)
+    network = relations(ctx.snapshot).network(name)
     if network is None or network.ingress:
         return ("routing mesh" if network is not None else ""), "muted"
-    use = addresses(network, moment.snapshot)
+    use = addresses(network, ctx.snapshot)
     tight = network_health(network, use).word in ("filling", "failing") and use.size
     return (f"{use.used} of {use.size} {sym('look')}", "warn") if tight else ("", "")
 
 
-def _into_lane(lanes: list[list[_Pair]], pair: _Pair, at: Mapping[Side, int]) -> None:
+def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
     """Puts an arrow into the first row in which it crosses no other."""
 
-    def ends(one: _Pair) -> list[int]:
+    def ends(one: _BusPair) -> list[int]:
         return sorted((at[one.caller], at[one.called]))
 
     left, right = ends(pair)
@@ -213,9 +219,9 @@ def _into_lane(lanes: list[list[_Pair]], pair: _Pair, at: Mapping[Side, int]) ->
     lanes.append([pair])
 
 
-def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _Pair, own: bool) -> None:
+def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bool) -> None:
     tone = "accent" if own else "muted"
-    shaft, count = sym("heavy") * (abs(end - start) - 2), f" {pair.said} "
+    shaft, count = sym("heavy") * (abs(end - start) - 2), f" {pair.label} "
     if start < end:
         canvas.text(start, y, f"{sym('ok')}{shaft}{sym('more')}", tone)
         canvas.text(start + 3, y, count, "strong bold")
@@ -224,24 +230,24 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _Pair, own: bool)
         canvas.text(start - 2 - len(count), y, count, "strong bold")
 
 
-def path(traffic: Traffic, moment: Moment, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
+def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
     """``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``: the most connections to the one in focus and on from it, with the
     networks below."""
-    drawn = _map(traffic, moment.snapshot)
+    graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]
-    links: list[_Pair] = []
-    room = cells - 4 - width(drawn.name(focus)[1])
+    links: list[_BusPair] = []
+    room = cells - 4 - width(graph.name(focus)[1])
     growing = True
     while growing:
         growing = False
         for before in (True, False):
             end = chain[0] if before else chain[-1]
-            steps = (p for p in drawn.pairs if (p.called if before else p.caller) == end)
+            steps = (p for p in graph.pairs if (p.called if before else p.caller) == end)
             step = next((p for p in steps if (p.caller if before else p.called) not in chain), None)
             if step is None:
                 continue
             other = step.caller if before else step.called
-            room -= width(drawn.name(other)[1]) + _link(step)
+            room -= width(graph.name(other)[1]) + _link_width(step)
             if room < 0:
                 break
             chain.insert(0 if before else len(chain), other)
@@ -249,14 +255,14 @@ def path(traffic: Traffic, moment: Moment, focus: Side, cells: int, height: int)
             growing = True
     canvas, x, free = Canvas(cells, height), 2, 2
     for side, link in zip(chain, (*links, None), strict=True):
-        name = drawn.name(side)[1]
+        name = graph.name(side)[1]
         canvas.text(x, 0, name, "onaccent on_accent bold" if side == focus else "")
         x += width(name)
         if link is not None:
-            size, network = _link(link), clean(link.network)
+            size, network = _link_width(link), clean(link.network)
             own = focus in (link.caller, link.called)
             canvas.text(x + 1, 0, sym("heavy") * (size - 3) + sym("more"), "accent" if own else "muted")
-            canvas.text(x + 3, 0, f" {link.said} ", "strong bold")
+            canvas.text(x + 3, 0, f" {link.label} ", "strong bold")
             free = max(free, x + (size - width(network)) // 2)
             canvas.text(free, 1, network, "muted")
             free += width(network) + 2
@@ -264,6 +270,6 @@ def path(traffic: Traffic, moment: Moment, focus: Side, cells: int, height: int)
     return tuple(canvas.lines())
 
 
-def _link(pair: _Pair) -> int:
+def _link_width(pair: _BusPair) -> int:
     """Cells between two names."""
-    return 9 + len(pair.said)
+    return 9 + len(pair.label)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from backends.change.network.paths import reach, way_out
+from backends.change.network.paths import gateway_network, peers
 from backends.model import Container, Network, Snapshot
 from backends.state.wording import listing
 from tui.text.fit import cut_line, wrap
@@ -16,29 +16,33 @@ def shares_network(container: Container) -> bool:
     return container.network_mode in ("host", "none") or container.network_mode.startswith("container:")
 
 
-def after(
+def effect_rows(
     container: Container,
     network: Network,
     snapshot: Snapshot,
     cells: int,
     *,
     address: str,
-    sure: bool,
+    address_certain: bool,
     aliases: Sequence[str],
     priority: int,
 ) -> list[Line]:
     """The right column of the box: interfaces, reachable containers, DNS names, and how long it lasts."""
     rows: list[Line] = [(("Interfaces afterwards", "strong bold"),)]
-    for held in container.networks:
-        rows.append(cut_line(line(f"{held.ipv4 or held.ipv6 or '-':<15} ", (held.network, "muted")), cells))
+    for attachment in container.networks:
+        rows.append(
+            cut_line(line(f"{attachment.ipv4 or attachment.ipv6 or '-':<15} ", (attachment.network, "muted")), cells)
+        )
     new = address or "next free address"
     rows.append(
-        cut_line(line((f"{new:<15} ", "strong bold"), network.name, ("" if sure else "  likely", "faint")), cells)
+        cut_line(
+            line((f"{new:<15} ", "strong bold"), network.name, ("" if address_certain else "  likely", "faint")), cells
+        )
     )
-    name, stays = way_out(container, network, priority, snapshot)
+    name, unchanged = gateway_network(container, network, priority, snapshot)
     if name:
-        rows.append(cut_line(line(("gateway ", "muted"), name, (", unchanged" if stays else "", "muted")), cells))
-    reached = reach(container, network, snapshot)
+        rows.append(cut_line(line(("gateway ", "muted"), name, (", unchanged" if unchanged else "", "muted")), cells))
+    reached = peers(container, network, snapshot)
     rows += [BLANK, (("Reaches", "strong bold"),)]
     rows += [((text, ""),) for text in wrap(listing(reached, 6) or "no other container yet", cells, limit=3)]
     rows += [BLANK, (("Reachable by", "strong bold"),)]
@@ -48,8 +52,8 @@ def after(
         who = "address only: the default bridge has no DNS"
     rows += [((text, ""),) for text in wrap(who, cells, limit=4)]
     rows += [BLANK, (("Lasts", "strong bold"),)]
-    stay = f"across restarts of {container.name}, until it is recreated"
+    lifetime = f"across restarts of {container.name}, until it is recreated"
     if container.service_name:
-        stay = f"until this task ends: the next one of {container.service_name} is not on it"
-    rows += [((text, ""),) for text in wrap(stay, cells, limit=3)]
+        lifetime = f"until this task ends: the next one of {container.service_name} is not on it"
+    rows += [((text, ""),) for text in wrap(lifetime, cells, limit=3)]
     return rows

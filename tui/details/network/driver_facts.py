@@ -14,14 +14,14 @@ class DriverFact(Struct, frozen=True):
     name: str
     scope: str
     """Scope of its networks: ``local``, ``swarm``, ``both``."""
-    joins: str
+    span: str
     """Reach: ``one node``, ``all nodes``, ``the LAN``."""
-    take: str
+    use_case: str
     """Recommended use, in one row."""
-    does: str
+    how_it_works: str
     """Function."""
-    gives: tuple[tuple[str, str], ...] = ()
-    asks: tuple[tuple[str, str], ...] = ()
+    features: tuple[tuple[str, str], ...] = ()
+    requirements: tuple[tuple[str, str], ...] = ()
     limits: str = ""
     """Limitations."""
     options: tuple[tuple[str, str], ...] = ()
@@ -29,7 +29,7 @@ class DriverFact(Struct, frozen=True):
     """Command that creates such a network; empty where only the engine does."""
 
     @property
-    def what(self) -> str:
+    def summary(self) -> str:
         """Purpose, in one row."""
         text = purpose(self.name)
         return f"{text[:1].upper()}{text[1:]}"
@@ -138,9 +138,9 @@ _BY_NAME = {fact.name: fact for fact in DRIVERS}
 
 def driver_fact(name: str) -> DriverFact:
     """Explanation of a driver; for plugins a general one."""
-    known = _BY_NAME.get("null" if name in ("none", "") else name)
-    if known is not None:
-        return known
+    fact = _BY_NAME.get("null" if name in ("none", "") else name)
+    if fact is not None:
+        return fact
     return DriverFact(
         name,
         "plugin",

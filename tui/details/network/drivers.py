@@ -9,9 +9,9 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.network.driver_facts import DRIVERS, DriverFact, driver_fact
 from tui.details.sheet import Sheet, one_row
+from tui.locations import Location
 from tui.look.symbols import state
-from tui.places import Place
-from tui.tables.spec import Column, Detail, Moment, TableSpec
+from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import plural
 from tui.text.fit import wrap
 from tui.text.span import Line, line
@@ -21,7 +21,7 @@ class DriverRow(Value, frozen=True, kw_only=True):
     """Driver: built in, or a plugin that a node reports."""
 
     name: str
-    place: int
+    position: int
     plugin: bool = False
 
     @property
@@ -37,20 +37,20 @@ class DriverRow(Value, frozen=True, kw_only=True):
 
 def driver_rows(snapshot: Snapshot) -> tuple[DriverRow, ...]:
     """Built-in drivers, then plugins by name."""
-    built_in = [DriverRow(name=fact.name, place=index) for index, fact in enumerate(DRIVERS)]
+    built_in = [DriverRow(name=fact.name, position=index) for index, fact in enumerate(DRIVERS)]
     names = {fact.name for fact in DRIVERS} | {"none"}
-    found = {n.driver for n in snapshot.networks.values() if n.driver}
-    found |= set(snapshot.engine.network_plugins if snapshot.engine else ())
-    found |= {p.name for node in snapshot.nodes.values() for p in node.plugins if p.type == "Network"}
-    plugins = sorted(name.removesuffix(":latest") for name in found if name not in names)
-    return (*built_in, *(DriverRow(name=n, place=len(names) + i, plugin=True) for i, n in enumerate(plugins)))
+    drivers = {n.driver for n in snapshot.networks.values() if n.driver}
+    drivers |= set(snapshot.engine.network_plugins if snapshot.engine else ())
+    drivers |= {p.name for node in snapshot.nodes.values() for p in node.plugins if p.type == "Network"}
+    plugins = sorted(name.removesuffix(":latest") for name in drivers if name not in names)
+    return (*built_in, *(DriverRow(name=n, position=len(names) + i, plugin=True) for i, n in enumerate(plugins)))
 
 
-def _rows(snapshot: Snapshot, place: Place) -> Iterable[DriverRow]:
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[DriverRow]:
     return driver_rows(snapshot)
 
 
-def _affected(snapshot: Snapshot, place: Place, changes: Changes) -> Iterable[Key] | None:
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
     kinds = {key.kind for key in changes.keys}
     return None if changes.links or kinds & {Kind.NETWORK, Kind.NODE} else ()
 
@@ -71,51 +71,51 @@ def nodes_with(driver: str, snapshot: Snapshot) -> tuple[str, ...]:
     )
 
 
-def _joins(row: DriverRow, moment: Moment) -> str:
+def _span(row: DriverRow, ctx: RenderContext) -> str:
     if row.plugin:
-        nodes = nodes_with(row.name, moment.snapshot)
+        nodes = nodes_with(row.name, ctx.snapshot)
         return plural(len(nodes), "node") if nodes else "this node"
-    return row.fact.joins
+    return row.fact.span
 
 
-def _here(row: DriverRow, moment: Moment) -> Line:
-    count = len(networks_with(row.name, moment.snapshot))
+def _network_count(row: DriverRow, ctx: RenderContext) -> Line:
+    count = len(networks_with(row.name, ctx.snapshot))
     if row.name in ("host", "null") and count:
         return line("1", (" each node", "muted"))
     return ((plural(count, "network") if count else "none", "" if count else "faint"),)
 
 
-def _under(row: DriverRow, moment: Moment, cells: int) -> Sequence[Line]:
-    return [((part, "muted"),) for part in wrap(row.fact.take, cells)]
+def _under(row: DriverRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    return [((part, "muted"),) for part in wrap(row.fact.use_case, cells)]
 
 
-def _note(moment: Moment, place: Place) -> str:
-    plugins = sum(row.plugin for row in driver_rows(moment.snapshot))
+def _note(ctx: RenderContext, location: Location) -> str:
+    plugins = sum(row.plugin for row in driver_rows(ctx.snapshot))
     return f"{len(DRIVERS)} built in" + (f", {plural(plugins, 'plugin')}" if plugins else "")
 
 
-def driver_detail(row: DriverRow, moment: Moment, cells: int) -> Detail:
+def driver_detail(row: DriverRow, ctx: RenderContext, cells: int) -> Detail:
     """Explains a driver: its function, requirements, limitations, options and users."""
-    fact, snapshot = row.fact, moment.snapshot
+    fact, snapshot = row.fact, ctx.snapshot
     networks = networks_with(row.name, snapshot)
-    sheet = Sheet(moment, cells)
+    sheet = Sheet(ctx, cells)
     nodes = nodes_with(row.name, snapshot)
     where = f"on {len(nodes)} of {plural(len(snapshot.nodes), 'node')}" if nodes else "in every engine"
     sheet.fact("state", state("ready", where if not row.plugin or nodes else "on this node"))
     sheet.fact("scope", _SCOPES.get(fact.scope, fact.scope))
     names = [n.name for n in networks]
-    sheet.fact("networks", f"{len(names)}   " if names else ("none", "muted"), (listing(names, most=4), "muted"))
-    known = relations(snapshot)
-    services = {s.id for n in networks for s in known.services_on(n)}
-    containers = {c.id for n in networks for c in known.containers_in(n)}
+    sheet.fact("networks", f"{len(names)}   " if names else ("none", "muted"), (listing(names, max_items=4), "muted"))
+    related = relations(snapshot)
+    services = {s.id for n in networks for s in related.services_on(n)}
+    containers = {c.id for n in networks for c in related.containers_in(n)}
     users = [plural(len(services), "service")] if services else []
     users += [plural(len(containers), "container") + " on connected nodes"] if containers else []
     sheet.fact("in use by", ", ".join(users) or ("none", "muted"))
     if nodes and row.plugin:
-        sheet.fact("nodes", listing(nodes, most=6))
+        sheet.fact("nodes", listing(nodes, max_items=6))
     sheet.head("Function")
-    sheet.text(fact.does)
-    for title, pairs in (("Features", fact.gives), ("Requirements", fact.asks)):
+    sheet.text(fact.how_it_works)
+    for title, pairs in (("Features", fact.features), ("Requirements", fact.requirements)):
         if pairs:
             sheet.head(title)
             for label, text in pairs:
@@ -132,8 +132,8 @@ def driver_detail(row: DriverRow, moment: Moment, cells: int) -> Detail:
         sheet.text((fact.create, "muted"), hang=2)
     compact = (
         one_row("scope", _SCOPES.get(fact.scope, fact.scope), cells=cells),
-        one_row("networks", listing(names, most=6) or ("none", "muted"), cells=cells),
-        *(((part, ""),) for part in wrap(fact.does, cells, limit=4)),
+        one_row("networks", listing(names, max_items=6) or ("none", "muted"), cells=cells),
+        *(((part, ""),) for part in wrap(fact.how_it_works, cells, limit=4)),
     )
     return Detail("none" if row.name == "null" else row.name, sheet.lines, tuple(compact[:6]), fact.create)
 
@@ -155,14 +155,25 @@ DRIVER_TABLE: TableSpec[DriverRow] = TableSpec(
     affected=_affected,
     columns=(
         Column(
-            "driver", "DRIVER", 9, lambda r, m: "none" if r.name == "null" else r.name, lambda r, m: r.place, keep=True
+            "driver",
+            "DRIVER",
+            9,
+            lambda r, m: "none" if r.name == "null" else r.name,
+            lambda r, m: r.position,
+            keep=True,
         ),
         Column("scope", "SCOPE", 6, lambda r, m: ((r.fact.scope, "muted"),), lambda r, m: r.fact.scope, drop=2),
-        Column("joins", "JOINS", 10, lambda r, m: ((_joins(r, m), ""),), lambda r, m: _joins(r, m), drop=1),
+        Column("joins", "JOINS", 10, lambda r, m: ((_span(r, m), ""),), lambda r, m: _span(r, m), drop=1),
         Column(
-            "here", "HERE", 12, _here, lambda r, m: len(networks_with(r.name, m.snapshot)), keep=True, descending=True
+            "here",
+            "HERE",
+            12,
+            _network_count,
+            lambda r, m: len(networks_with(r.name, m.snapshot)),
+            keep=True,
+            descending=True,
         ),
-        Column("what", "PURPOSE", 0, lambda r, m: r.fact.what, keep=True),
+        Column("what", "PURPOSE", 0, lambda r, m: r.fact.summary, keep=True),
     ),
     order=("driver",),
     under=_under,

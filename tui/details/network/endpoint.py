@@ -10,8 +10,8 @@ from backends.state.wording import listing
 from tui.details.container import container_name
 from tui.details.sheet import Sheet, host, one_row, spaced
 from tui.details.task import task_state
-from tui.look.symbols import judged
-from tui.tables.spec import Detail, Moment
+from tui.look.symbols import health_state
+from tui.tables.spec import Detail, RenderContext
 from tui.text.span import Line, line
 
 
@@ -42,16 +42,20 @@ class EndpointRow(Value, frozen=True, kw_only=True):
 
 def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...]:
     """All known endpoints of a network, by name; load balancers last."""
-    known = relations(snapshot)
-    rows = [of_task(t, network, snapshot) for t in known.tasks_in(network.id) if not t.is_over]
-    told = {r.container.id for r in rows if r.container} | {r.task.container_id for r in rows if r.task}
-    for container in known.containers_in(network):
-        if container.id not in told and holds_place(container) and _stands_alone(container, snapshot):
-            rows.append(of_container(container, network, snapshot))
-            told.add(container.id)
+    related = relations(snapshot)
+    rows = [task_endpoint(t, network, snapshot) for t in related.tasks_in(network.id) if not t.is_over]
+    listed = {r.container.id for r in rows if r.container} | {r.task.container_id for r in rows if r.task}
+    for container in related.containers_in(network):
+        if container.id not in listed and has_addresses(container) and _has_own_row(container, snapshot):
+            rows.append(container_endpoint(container, network, snapshot))
+            listed.add(container.id)
     # A running container tells a moment later itself that it has joined: until then it would be another row.
-    told |= {id for e in network.endpoints if (c := snapshot.containers.get(id := e.container_id)) and holds_place(c)}
-    rows += [_of_endpoint(e, network) for e in network.endpoints if not e.container_id or e.container_id not in told]
+    listed |= {
+        id for e in network.endpoints if (c := snapshot.containers.get(id := e.container_id)) and has_addresses(c)
+    }
+    rows += [
+        _inspected_endpoint(e, network) for e in network.endpoints if not e.container_id or e.container_id not in listed
+    ]
     return tuple(sorted(rows, key=lambda r: (r.balancer, r.name, r.key)))
 
 
@@ -61,32 +65,32 @@ def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow |
         task = snapshot.tasks.get(key.id)
         if task is None or task.is_over or all(a.network_id != network.id for a in task.networks):
             return None
-        return of_task(task, network, snapshot)
+        return task_endpoint(task, network, snapshot)
     if key.kind is Kind.CONTAINER:
         container = snapshot.containers.get(key.id)
-        if container is None or not holds_place(container) or not _stands_alone(container, snapshot):
+        if container is None or not has_addresses(container) or not _has_own_row(container, snapshot):
             return None
         attached = relations(snapshot).attachment(container, network)
-        return None if attached is None else of_container(container, network, snapshot)
+        return None if attached is None else container_endpoint(container, network, snapshot)
     return next((r for r in endpoints_of(network, snapshot) if r.key == key), None)
 
 
-def holds_place(container: Container) -> bool:
+def has_addresses(container: Container) -> bool:
     """True for a container with addresses: a stopped one only keeps the names of its networks."""
     return container.state in ("running", "paused")
 
 
-def _stands_alone(container: Container, snapshot: Snapshot) -> bool:
+def _has_own_row(container: Container, snapshot: Snapshot) -> bool:
     """True for a container with a row of its own, not that of its task."""
     task = snapshot.tasks.get(container.task_id)
     return task is None or task.is_over
 
 
-def of_task(task: Task, network: Network, snapshot: Snapshot) -> EndpointRow:
+def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointRow:
     """A task's endpoint; MAC and aliases where its node was asked."""
-    known = relations(snapshot)
-    container = known.container_of(task)
-    attached = known.attachment(container, network) if container else None
+    related = relations(snapshot)
+    container = related.container_of(task)
+    attached = related.attachment(container, network) if container else None
     inspected = next((e for e in network.endpoints if e.container_id and e.container_id == task.container_id), None)
     addresses = [a for n in task.networks if n.network_id == network.id for a in n.addresses]
     v4 = next((host(a) for a in addresses if ":" not in a), "") or (attached.ipv4 if attached else "")
@@ -107,7 +111,7 @@ def of_task(task: Task, network: Network, snapshot: Snapshot) -> EndpointRow:
     )
 
 
-def of_container(container: Container, network: Network, snapshot: Snapshot) -> EndpointRow:
+def container_endpoint(container: Container, network: Network, snapshot: Snapshot) -> EndpointRow:
     """The endpoint of a container that is no task's."""
     attached = relations(snapshot).attachment(container, network) or Attachment(network=network.name)
     return EndpointRow(
@@ -125,7 +129,7 @@ def of_container(container: Container, network: Network, snapshot: Snapshot) -> 
     )
 
 
-def _of_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
+def _inspected_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
     ident = endpoint.container_id or endpoint.endpoint_id or endpoint.name
     return EndpointRow(
         key=Key(Kind.ENGINE, f"endpoint/{network.id}/{ident}"),
@@ -141,32 +145,32 @@ def _of_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
     )
 
 
-def endpoint_state(row: EndpointRow, moment: Moment) -> tuple[str, str]:
+def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
     """Its state word and what is written for it: ``in use``, ``balancer``, or the state of its task."""
     if row.balancer:
         return "none", "balancer"
     if row.task is not None:
-        word = task_state(row.task, moment)
+        status = task_state(row.task, ctx)
     elif row.container is not None:
-        word = container_health(row.container).word
+        status = container_health(row.container).word
     else:
         return "unknown", "not listed"
-    return word, "in use" if word in ("running", "healthy") else word
+    return status, "in use" if status in ("running", "healthy") else status
 
 
-def endpoint_state_line(row: EndpointRow, moment: Moment) -> Line:
+def endpoint_state_line(row: EndpointRow, ctx: RenderContext) -> Line:
     """``● in use``."""
-    word, said = endpoint_state(row, moment)
-    return judged(word, said)
+    status, text = endpoint_state(row, ctx)
+    return health_state(status, text)
 
 
-def endpoint_detail(row: EndpointRow, moment: Moment, cells: int) -> Detail:
+def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
     """The description of an endpoint: its place on the network and the sandbox it belongs to."""
-    snapshot = moment.snapshot
+    snapshot = ctx.snapshot
     network = snapshot.networks.get(row.network_id)
     node = snapshot.nodes.get(row.node_id)
-    sheet = Sheet(moment, cells)
-    sheet.fact("state", endpoint_state_line(row, moment), ", a load balancer of the engine" if row.balancer else "")
+    sheet = Sheet(ctx, cells)
+    sheet.fact("state", endpoint_state_line(row, ctx), ", a load balancer of the engine" if row.balancer else "")
     sheet.fact("network", spaced(network.name if network else row.network_id[:12], (_driver(network), "muted")))
     sheet.fact("node", node.name if node else row.node_id[:12])
     service = snapshot.services.get(row.service_id)
@@ -178,7 +182,7 @@ def endpoint_detail(row: EndpointRow, moment: Moment, cells: int) -> Detail:
         ("MAC", row.mac),
         ("gateway", row.gateway),
         ("id", row.endpoint_id),
-        ("aliases", listing(row.aliases, most=8)),
+        ("aliases", listing(row.aliases, max_items=8)),
     ):
         sheet.fact(label, value)
     if row.container is not None:
@@ -201,10 +205,10 @@ def endpoint_detail(row: EndpointRow, moment: Moment, cells: int) -> Detail:
     command = command_line("docker network inspect --verbose", network.name) if network else ""
     sheet.command(command)
     compact = (
-        one_row("state", endpoint_state_line(row, moment), cells=cells),
+        one_row("state", endpoint_state_line(row, ctx), cells=cells),
         one_row("node", node.name if node else row.node_id[:12], cells=cells),
         one_row("address", spaced(row.ipv4, row.ipv6, (row.mac, "muted")), cells=cells),
-        one_row("aliases", listing(row.aliases, most=5) or ("none known", "muted"), cells=cells),
+        one_row("aliases", listing(row.aliases, max_items=5) or ("none known", "muted"), cells=cells),
     )
     return Detail(row.name, sheet.lines, compact, command)
 

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from backends.model import Network
 from backends.state.relations import relations
-from tui.details.blocks import merged
+from tui.details.blocks import merge_cells
 from tui.details.network.endpoint import EndpointRow, endpoints_of
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.clean import clean
 from tui.text.fit import cut_text, width, wrap_line
 from tui.text.span import BLANK, Line, line
@@ -18,7 +18,7 @@ from tui.text.span import BLANK, Line, line
 #: Cells of the labels left of the drawing.
 _LABELS = 17
 #: Minimum width for the drawing.
-LEAST = 64
+MIN_WIDTH = 64
 
 _LEVELS: tuple[tuple[int, str, tuple[str, ...]], ...] = (
     (0, "controller", ("one per", "engine")),
@@ -101,22 +101,22 @@ class Canvas:
         self.text(x, bottom, "┴", style)
 
     def lines(self) -> list[Line]:
-        return [merged(row) for row in self._cells]
+        return [merge_cells(row) for row in self._cells]
 
 
-def model_lines(moment: Moment, cells: int, driver: str = "") -> tuple[Line, ...]:
+def model_lines(ctx: RenderContext, cells: int, driver: str = "") -> tuple[Line, ...]:
     """The drawing and its explanation at a width; what belongs to ``driver`` is in the accent."""
     out: list[Line] = []
-    if cells >= LEAST:
-        out += _drawing(moment, cells, driver)
+    if cells >= MIN_WIDTH:
+        out += _drawing(ctx, cells, driver)
         out.append(BLANK)
-    for paragraph in _words():
+    for paragraph in _explanation():
         out += [(("  ", ""), *row) for row in wrap_line(paragraph, max(cells - 4, 20))]
         out.append(BLANK)
     return tuple(out[:-1])
 
 
-def _words() -> tuple[Line, ...]:
+def _explanation() -> tuple[Line, ...]:
     b = "bold"
     return (
         line(
@@ -142,59 +142,59 @@ _ORDER = ("overlay", "bridge", "macvlan", "host", "ipvlan")
 _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 
 
-def _trees(moment: Moment, room: int, driver: str) -> list[_Tree]:
+def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
     """Drivers with networks that are here: first one network of each that fits, then more of ``driver`` (else of
     the first) as long as there is room."""
     by_driver: dict[str, list[Network]] = {}
-    known = relations(moment.snapshot)
-    for network in moment.snapshot.networks.values():
+    related = relations(ctx.snapshot)
+    for network in ctx.snapshot.networks.values():
         if not network.config_only and network.driver not in ("null", ""):
             by_driver.setdefault(network.driver, []).append(network)
     for members in by_driver.values():
         members.sort(
             key=lambda n: (
                 n.ingress or n.name == "docker_gwbridge",
-                -len(known.services_on(n)) - len(known.containers_in(n)),
+                -len(related.services_on(n)) - len(related.containers_in(n)),
                 n.name,
             )
         )
 
-    def grown(name: str, size: tuple[int, ...]) -> _Tree:
+    def build_tree(name: str, size: tuple[int, ...]) -> _Tree:
         chosen = by_driver[name][: len(size)]
-        return _Tree(name, tuple(_Branch(n.name, _leaves(n, moment, k)) for n, k in zip(chosen, size, strict=False)))
+        return _Tree(name, tuple(_Branch(n.name, _leaves(n, ctx, k)) for n, k in zip(chosen, size, strict=False)))
 
-    def place(name: str) -> int:
+    def position(name: str) -> int:
         return _ORDER.index(name) if name in _ORDER else len(_ORDER)
 
     trees: dict[str, _Tree] = {}
     left = room
-    for name in sorted(by_driver, key=lambda d: (d != driver, place(d), d)):
+    for name in sorted(by_driver, key=lambda d: (d != driver, position(d), d)):
         # Two sandboxes on one network are what the picture is about: the first driver gets them.
         for size in (_SIZES[1], _SIZES[0]) if not trees else _SIZES[:1]:
-            tree = grown(name, size)
+            tree = build_tree(name, size)
             need = tree.cells + (2 if trees else 0)
             if need <= left:
                 trees[name] = tree
                 left -= need
                 break
-    for name in sorted(trees, key=lambda d: (d != driver, place(d), d))[:1]:
+    for name in sorted(trees, key=lambda d: (d != driver, position(d), d))[:1]:
         for size in _SIZES[2:]:
-            tree = grown(name, size)
+            tree = build_tree(name, size)
             # A network on which nobody is shows nothing.
             if all(leaf.address for b in tree.branches for leaf in b.leaves) and tree.cells - trees[name].cells <= left:
                 left -= tree.cells - trees[name].cells
                 trees[name] = tree
-    return [trees[name] for name in sorted(trees, key=lambda d: (place(d), d))]
+    return [trees[name] for name in sorted(trees, key=lambda d: (position(d), d))]
 
 
-def _leaves(network: Network, moment: Moment, most: int) -> tuple[_Leaf, ...]:
+def _leaves(network: Network, ctx: RenderContext, limit: int) -> tuple[_Leaf, ...]:
     if network.driver == "host":
         return (_Leaf("", "the node"),)
-    rows = [r for r in endpoints_of(network, moment.snapshot) if not r.balancer and r.ipv4]
+    rows = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer and r.ipv4]
     picked: dict[str, EndpointRow] = {}
     for row in sorted(rows, key=lambda r: not r.service_id):
         picked.setdefault(row.service_id or row.name, row)
-    leaves = tuple(_Leaf(r.ipv4, cut_text(clean(r.name), 15, "m")) for r in list(picked.values())[:most])
+    leaves = tuple(_Leaf(r.ipv4, cut_text(clean(r.name), 15, "m")) for r in list(picked.values())[:limit])
     return leaves or (_Leaf("", "unused"),)
 
 
@@ -206,14 +206,14 @@ _DAEMON = (
 )
 
 
-def _drawing(moment: Moment, cells: int, driver: str) -> list[Line]:
+def _drawing(ctx: RenderContext, cells: int, driver: str) -> list[Line]:
     canvas = Canvas(cells, _ROWS)
-    for y, name, words in _LEVELS:
+    for y, name, caption in _LEVELS:
         canvas.text(2, y, name, "strong bold")
-        for index, word in enumerate(words):
+        for index, word in enumerate(caption):
             canvas.text(2, y + 1 + index, word, "muted")
     room = cells - _LABELS - 2
-    trees = _trees(moment, room, driver)
+    trees = _trees(ctx, room, driver)
     if not trees:
         canvas.text(_LABELS, 5, "No networks yet.", "muted")
         return canvas.lines()

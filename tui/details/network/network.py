@@ -10,9 +10,9 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.network.driver_facts import driver_fact
 from tui.details.network.endpoint import EndpointRow, endpoint_state_line, endpoints_of
-from tui.details.sheet import Sheet, host, one_row, shortened, spaced
-from tui.look.symbols import gauge, judged, state, sym
-from tui.tables.spec import Detail, Moment
+from tui.details.sheet import Sheet, abbreviate_addresses, host, one_row, spaced
+from tui.look.symbols import gauge, health_state, state, sym
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import ago, number, plural
 from tui.text.fit import width
 from tui.text.span import Line, line
@@ -30,7 +30,7 @@ def flags(network: Network) -> str:
     """``encrypted internal parent eth0.120``: its special properties."""
     if not network.is_swarm and network.name in _BUILT_IN:
         return _BUILT_IN[network.name]
-    words = [
+    parts = [
         "routing mesh" if network.ingress else "",
         "encrypted" if network.driver == "overlay" and network.encrypted else "",
         "internal" if network.internal else "",
@@ -40,7 +40,7 @@ def flags(network: Network) -> str:
         f"from {network.config_from}" if network.config_from else "",
         f"parent {network.options['parent']}" if network.options.get("parent") else "",
     ]
-    return " ".join(word for word in words if word)
+    return " ".join(word for word in parts if word)
 
 
 _BUILT_IN = {
@@ -51,25 +51,25 @@ _BUILT_IN = {
 }
 
 
-def used_line(use: AddressUse, word: str) -> Line:
+def used_line(use: AddressUse, status: str) -> Line:
     """``12 of 253``; the number in the colour of the state where it gets tight."""
     if use.size is None:
         return ((number(use.used), "muted"),) if use.used else ()
-    tone = {"filling": "warn", "failing": "err"}.get(word, "")
+    tone = {"filling": "warn", "failing": "err"}.get(status, "")
     sign = "~" if use.estimated and use.used else ""
     return ((sign, "muted"), (number(use.used), f"{tone} bold" if tone else ""), (f" of {number(use.size)}", "muted"))
 
 
-def network_state_line(network: Network, moment: Moment) -> Line:
+def network_state_line(network: Network, ctx: RenderContext) -> Line:
     """``● in use by 2 services, 4 endpoints, on 3 nodes``."""
-    use = addresses(network, moment.snapshot)
+    use = addresses(network, ctx.snapshot)
     h = network_health(network, use)
     if h.word in ("filling", "failing"):
-        return line(judged(h.word), f", {h.reason}")
+        return line(health_state(h.word), f", {h.reason}")
     if network.config_only:
         return state("none", "config-only: a template for other networks")
-    rows = [r for r in endpoints_of(network, moment.snapshot) if not r.balancer]
-    services = relations(moment.snapshot).services_on(network)
+    rows = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
+    services = relations(ctx.snapshot).services_on(network)
     if not rows and not services:
         return state("unused", "not in use")
     nodes = {r.node_id for r in rows if r.node_id}
@@ -78,13 +78,13 @@ def network_state_line(network: Network, moment: Moment) -> Line:
     return state("ready", f"in use by {', '.join(p for p in parts if p)}{where}")
 
 
-def network_detail(network: Network, moment: Moment, cells: int, *, full: bool = False) -> Detail:
+def network_detail(network: Network, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """The description of a network at a width; ``full`` for its own page."""
-    sheet = Sheet(moment, cells, full=full)
-    sheet.fact("state", network_state_line(network, moment))
-    sheet.fact("scope", _scope(network, moment.snapshot))
-    made = f", of stack {network.stack}" if network.stack else ""
-    sheet.fact("created", (ago(network.created, moment.now) or "unknown") + made)
+    sheet = Sheet(ctx, cells, full=full)
+    sheet.fact("state", network_state_line(network, ctx))
+    sheet.fact("scope", _scope(network, ctx.snapshot))
+    stack_note = f", of stack {network.stack}" if network.stack else ""
+    sheet.fact("created", (ago(network.created, ctx.now) or "unknown") + stack_note)
     sheet.fact("id", network.id if full else network.id[:25])
     _addresses(sheet, network)
     _tree(sheet, network)
@@ -94,9 +94,9 @@ def network_detail(network: Network, moment: Moment, cells: int, *, full: bool =
         sheet.pairs("options", network.options)
     if network.name in BUILT_IN and not network.is_swarm:
         sheet.command(command := command_line("docker network inspect", network.name))
-        return Detail(network.name, sheet.lines, _compact(network, moment, cells), command)
+        return Detail(network.name, sheet.lines, _compact(network, ctx, cells), command)
     command = sheet.creation_command(network.key, "docker network create")
-    return Detail(network.name, sheet.lines, _compact(network, moment, cells), command, network.key)
+    return Detail(network.name, sheet.lines, _compact(network, ctx, cells), command, network.key)
 
 
 def _scope(network: Network, snapshot: Snapshot) -> str:
@@ -109,7 +109,7 @@ def _scope(network: Network, snapshot: Snapshot) -> str:
 
 
 def _addresses(sheet: Sheet, network: Network) -> None:
-    use = addresses(network, sheet.moment.snapshot)
+    use = addresses(network, sheet.ctx.snapshot)
     configs = network.ipam.configs
     if not configs and use.size is None:
         return
@@ -118,10 +118,10 @@ def _addresses(sheet: Sheet, network: Network) -> None:
     for index, config in enumerate(configs):
         bar: Line = ()
         if index == 0 and use.size:
-            said = f"  {number(use.used)} used, {number(use.free)} free"
-            cells = max(8, min(30, sheet.cells - width(config.subnet) - 3 - width(said)))
+            text = f"  {number(use.used)} used, {number(use.free)} free"
+            cells = max(8, min(30, sheet.cells - width(config.subnet) - 3 - width(text)))
             tone = {"filling": "warn", "failing": "err"}.get(h.word, "ok")
-            bar = line("   ", gauge(use.used, use.size, cells, tone), said)
+            bar = line("   ", gauge(use.used, use.size, cells, tone), text)
         sheet.text(line(config.subnet, bar), hang=2)
         sheet.text(
             spaced(
@@ -137,18 +137,18 @@ def _addresses(sheet: Sheet, network: Network) -> None:
         (use.containers, "of containers"),
         (use.balancers, "of balancers"),
     )
-    said = ", ".join(f"{count} {word}" for count, word in parts if count)
-    sheet.text((said, "muted"))
+    text = ", ".join(f"{count} {word}" for count, word in parts if count)
+    sheet.text((text, "muted"))
     if network.ipam.driver not in ("", "default"):
         sheet.fact("IPAM", network.ipam.driver)
 
 
 def _tree(sheet: Sheet, network: Network) -> None:
-    moment = sheet.moment
-    snapshot = moment.snapshot
-    known = relations(snapshot)
+    ctx = sheet.ctx
+    snapshot = ctx.snapshot
+    related = relations(snapshot)
     rows = [r for r in endpoints_of(network, snapshot) if not r.balancer]
-    services = known.services_on(network)
+    services = related.services_on(network)
     if not rows and not services:
         return
     sheet.head("Endpoints", f"network {sym('to')} endpoint {sym('to')} sandbox")
@@ -160,9 +160,9 @@ def _tree(sheet: Sheet, network: Network) -> None:
         members = [r for r in rows if r.service_id == service.id]
         groups.append((line((service.name, ""), address), members))
     ids = {s.id for s in services}
-    alone = [r for r in rows if r.service_id not in ids]
-    if alone:
-        groups.append(((("standalone containers", "muted"),), alone))
+    standalone = [r for r in rows if r.service_id not in ids]
+    if standalone:
+        groups.append(((("standalone containers", "muted"),), standalone))
     left = 10_000 if sheet.full else _TREE
     cut = 0
     for index, (title, members) in enumerate(groups):
@@ -176,15 +176,15 @@ def _tree(sheet: Sheet, network: Network) -> None:
         for number_, row in enumerate(shown):
             tip = number_ == len(shown) - 1 and len(shown) == len(members)
             branch = ("   " if last else "│  ") + ("└─ " if tip else "├─ ")
-            sheet.text((branch, "line"), _leaf(row, moment), hang=9)
+            sheet.text((branch, "line"), _leaf(row, ctx), hang=9)
         left -= len(shown)
         cut += len(members) - len(shown)
     sheet.more(cut)
 
 
-def _leaf(row: EndpointRow, moment: Moment) -> Line:
-    node = moment.snapshot.nodes.get(row.node_id)
-    symbol = endpoint_state_line(row, moment)[0]
+def _leaf(row: EndpointRow, ctx: RenderContext) -> Line:
+    node = ctx.snapshot.nodes.get(row.node_id)
+    symbol = endpoint_state_line(row, ctx)[0]
     where = f"   {node.name}" if node else ""
     return line(symbol, f" {row.ipv4 or row.ipv6 or '-'}  ", row.name, (where, "muted"))
 
@@ -192,7 +192,7 @@ def _leaf(row: EndpointRow, moment: Moment) -> Line:
 def _driver(sheet: Sheet, network: Network) -> None:
     fact = driver_fact(network.driver)
     sheet.head(f"Driver: {network.driver or 'none'}")
-    sheet.text((fact.what, "muted"))
+    sheet.text((fact.summary, "muted"))
     options = network.options
     sheet.fact("vni", next((v for k, v in options.items() if k.endswith("vxlanid_list")), ""))
     sheet.fact("mtu", options.get("com.docker.network.driver.mtu", ""))
@@ -201,30 +201,33 @@ def _driver(sheet: Sheet, network: Network) -> None:
     if network.driver == "overlay":
         sheet.fact("encrypted", "yes, IPsec between the nodes" if network.encrypted else "no")
     if network.peers:
-        names = {n.address: n.name for n in sheet.moment.snapshot.nodes.values() if n.address}
+        names = {n.address: n.name for n in sheet.ctx.snapshot.nodes.values() if n.address}
         peers = sorted(names.get(p.address, p.address) for p in network.peers)
-        sheet.fact("peers", listing(peers, most=len(peers) if sheet.full else 6))
+        sheet.fact("peers", listing(peers, max_items=len(peers) if sheet.full else 6))
     elif network.driver == "overlay" and network.inspected:
         sheet.fact("peers", "none visible from this node")
 
 
-def _compact(network: Network, moment: Moment, cells: int) -> tuple[Line, ...]:
-    use = addresses(network, moment.snapshot)
+def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
+    use = addresses(network, ctx.snapshot)
     h = network_health(network, use)
-    known = relations(moment.snapshot)
-    services = [s.name for s in known.services_on(network)]
-    held = [r for r in endpoints_of(network, moment.snapshot) if not r.balancer]
-    ends = [f"{r.name} {address}" for r, address in zip(held, shortened([r.ipv4 for r in held]), strict=True)]
+    related = relations(ctx.snapshot)
+    services = [s.name for s in related.services_on(network)]
+    endpoints = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
+    ends = [
+        f"{r.name} {address}"
+        for r, address in zip(endpoints, abbreviate_addresses([r.ipv4 for r in endpoints]), strict=True)
+    ]
     bar: Line = ()
     if use.size:
         tone = {"filling": "warn", "failing": "err"}.get(h.word, "")
         bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), tone), "  ", used_line(use, h.word))
     return (
-        one_row("state", network_state_line(network, moment), cells=cells),
-        one_row("scope", _scope(network, moment.snapshot), cells=cells),
+        one_row("state", network_state_line(network, ctx), cells=cells),
+        one_row("scope", _scope(network, ctx.snapshot), cells=cells),
         one_row("addresses", ", ".join(network.subnets) or ("none", "muted"), bar, cells=cells),
-        one_row("services", listing(services, most=6) or ("none", "muted"), cells=cells),
-        one_row("endpoints", listing(ends, most=6) or ("none", "muted"), cells=cells),
+        one_row("services", listing(services, max_items=6) or ("none", "muted"), cells=cells),
+        one_row("endpoints", listing(ends, max_items=6) or ("none", "muted"), cells=cells),
         one_row("driver", spaced(network.driver, (flags(network), "muted")), cells=cells),
     )
 

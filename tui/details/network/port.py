@@ -8,7 +8,7 @@ from backends.state.ports import PublishedAt
 from backends.state.wording import listing
 from tui.details.sheet import Sheet, one_row
 from tui.look.symbols import state
-from tui.tables.spec import Detail, Moment
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import plural
 
 
@@ -17,9 +17,9 @@ def owner_of(port: PublishedAt) -> Key:
     return Key(Kind.SERVICE, port.service_id) if port.service_id else Key(Kind.CONTAINER, port.container_id)
 
 
-def where(port: PublishedAt, moment: Moment) -> str:
+def port_nodes_text(port: PublishedAt, ctx: RenderContext) -> str:
     """``every node``, ``6 nodes``, or the name of the one node."""
-    s = moment.snapshot
+    s = ctx.snapshot
     if port.mode == "ingress":
         return "every node"
     names = [s.node_name(i) for i in port.node_ids if i]
@@ -31,15 +31,15 @@ def where(port: PublishedAt, moment: Moment) -> str:
     return names[0] if len(names) == 1 else plural(len(names), "node")
 
 
-def port_detail(port: PublishedAt, moment: Moment, cells: int) -> Detail:
+def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
     """Describes a published port: its target, its nodes, and conflicts."""
-    sheet = Sheet(moment, cells)
+    sheet = Sheet(ctx, cells)
     sheet.fact("state", state("degraded", "in conflict") if port.conflict else state("ready", "published"))
     what = "service" if port.service_id else "container"
     sheet.fact("target", f"{what} ", (port.name, "bold"), f", port {port.target}/{port.protocol}")
     sheet.fact("mode", port.mode if port.mode != "container" else "published by one engine")
-    nodes = [moment.snapshot.node_name(i) for i in port.node_ids if i]
-    sheet.fact("nodes", listing(nodes, most=12) if nodes else where(port, moment))
+    nodes = [ctx.snapshot.node_name(i) for i in port.node_ids if i]
+    sheet.fact("nodes", listing(nodes, max_items=12) if nodes else port_nodes_text(port, ctx))
     sheet.fact("address", port.host_ip)
     if port.conflict:
         sheet.head("Conflict")
@@ -56,7 +56,7 @@ def port_detail(port: PublishedAt, moment: Moment, cells: int) -> Detail:
     compact = (
         one_row("target", f"{what} {port.name}, port {port.target}/{port.protocol}", cells=cells),
         one_row("mode", port.mode, cells=cells),
-        one_row("nodes", listing(nodes, most=6) if nodes else where(port, moment), cells=cells),
+        one_row("nodes", listing(nodes, max_items=6) if nodes else port_nodes_text(port, ctx), cells=cells),
         one_row("conflict", port.conflict or ("none", "muted"), cells=cells),
     )
     return Detail(f"{port.port}/{port.protocol}", sheet.lines, compact, command)

@@ -4,47 +4,51 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from backends.change.network.prune import Goes, Pruning, Stays, comes_to
+from backends.change.network.prune import KeptNetwork, NetworkPruning, UnusedNetwork, describe_freed
 from backends.quoting import command_line
 from backends.state.wording import plural
 from tui.details.plan import section
-from tui.details.sheet import hung
+from tui.details.sheet import hanging_rows
 from tui.look.symbols import sym
 from tui.text.ago import ago
 from tui.text.fit import fit, wrap
 from tui.text.span import Line, line
 
 
-def prune_rows(found: Pruning, marked: Collection[str], here: str, now: float, cells: int) -> tuple[list[Line], int]:
+def prune_rows(
+    pruning: NetworkPruning, marked: Collection[str], cursor_id: str, now: float, cells: int
+) -> tuple[list[Line], int]:
     """(the rows, that of the network with the cursor). ``marked`` and ``here`` are IDs of networks."""
     rows: list[Line] = [*_wrapped("Removes the marked networks, each by name on its own node.", cells)]
-    rows += section("Unused", "space marks" if found.goes else "", cells)
+    rows += section("Unused", "space marks" if pruning.unused else "", cells)
     at = len(rows)
     wide = cells >= 90
     sizes = (24, 10, 13, 17, 11) if wide else (max(12, min(22, cells - 48)), 8, 11, 0, 0)
-    if found.goes:
+    if pruning.unused:
         heads = ("NAME", "DRIVER", "NODE", "SUBNET", "CREATED")
         shown = [(title, size) for title, size in zip(heads, sizes, strict=True) if size]
         rows.append(line("   ", *((title.ljust(size), "muted") for title, size in shown), ("WHY", "muted")))
     else:
         rows.append((("   None: every network that could be removed is in use.", "muted"),))
-    for goes in found.goes:
-        cursor = goes.network.id == here
+    for candidate in pruning.unused:
+        cursor = candidate.network.id == cursor_id
         if cursor:
             at = len(rows)
-        rows += _going(goes, goes.network.id in marked, cursor, sizes, now, cells)
+        rows += _removed_rows(candidate, candidate.network.id in marked, cursor, sizes, now, cells)
     rows += section("Kept", "", cells)
-    for stays in found.stays:
-        rows += _staying(stays, sizes, cells)
+    for retained in pruning.kept:
+        rows += _retained_rows(retained, sizes, cells)
     return rows, at
 
 
-def _going(goes: Goes, marked: bool, here: bool, sizes: Sequence[int], now: float, cells: int) -> list[Line]:
-    network = goes.network
+def _removed_rows(
+    candidate: UnusedNetwork, marked: bool, selected: bool, sizes: Sequence[int], now: float, cells: int
+) -> list[Line]:
+    network = candidate.network
     texts = (
         network.name,
         network.driver,
-        goes.node,
+        candidate.node,
         ", ".join(network.subnets) or "none",
         ago(network.created, now) if network.created is not None else "",
     )
@@ -57,38 +61,38 @@ def _going(goes: Goes, marked: bool, here: bool, sizes: Sequence[int], now: floa
     ]
     used = 3 + sum(sizes)
     room = max(10, cells - used)
-    why = wrap(goes.why, room, limit=2) or [""]
-    bar = (sym("cursor") if here else " ", "accent")
+    why = wrap(candidate.why, room, limit=2) or [""]
+    bar = (sym("cursor") if selected else " ", "accent")
     rows = [line(bar, mark, *parts, (why[0], ""))]
     rows += [line(" " * used, (text, "")) for text in why[1:]]
-    return [tuple((t, f"{s} on_sel" if here else s) for t, s in row) for row in rows]
+    return [tuple((t, f"{s} on_sel" if selected else s) for t, s in row) for row in rows]
 
 
-def _staying(stays: Stays, sizes: Sequence[int], cells: int) -> list[Line]:
-    texts = (stays.name, stays.driver, stays.node)
+def _retained_rows(retained: KeptNetwork, sizes: Sequence[int], cells: int) -> list[Line]:
+    texts = (retained.name, retained.driver, retained.node)
     parts = [
         fit(((text, "muted"),), size, cut="m" if n == 0 else "r")
         for n, (text, size) in enumerate(zip(texts, sizes[:3], strict=True))
     ]
     used = 3 + sum(sizes[:3])
     room = max(16, cells - used)
-    mark: Line = ((f"{sym('look')} ", "warn"),) if stays.grave else ((), ())[:0]
-    why = wrap(stays.why, room - (2 if stays.grave else 0), limit=3) or [""]
-    style = "" if stays.grave else "muted"
+    mark: Line = ((f"{sym('look')} ", "warn"),) if retained.at_risk else ((), ())[:0]
+    why = wrap(retained.why, room - (2 if retained.at_risk else 0), limit=3) or [""]
+    style = "" if retained.at_risk else "muted"
     rows = [line("   ", *parts, mark, (why[0], style))]
-    pad = " " * (used + (2 if stays.grave else 0))
+    pad = " " * (used + (2 if retained.at_risk else 0))
     return rows + [line(pad, (text, style)) for text in why[1:]]
 
 
-def summary_rows(going: Sequence[Goes], older: float, label: str, cells: int) -> list[Line]:
+def summary_rows(removed: Sequence[UnusedNetwork], older: float, label: str, cells: int) -> list[Line]:
     """Summary: freed addresses, how to undo it, the equal command."""
-    frees = f"{comes_to(going)}; nothing stops, no container is touched" if going else "nothing"
+    frees = f"{describe_freed(removed)}; nothing stops, no container is touched" if removed else "nothing"
     rows = _fact("frees", frees, cells)
     rows += _fact("undo", ":journal has the command that recreates each one", cells)
-    if going:
-        first = going[0]
+    if removed:
+        first = removed[0]
         where = "" if first.network.is_swarm else f"   on {first.node}"
-        rest = len(going) - 1
+        rest = len(removed) - 1
         more = f", and {plural(rest, 'more like it', 'more like it')}" if rest else ""
         rows += _fact("equals", f"{command_line('docker network rm', first.network.name)}{where}{more}", cells)
     only = [f"older than {_span(older)}" if older else "", f"with label {label}" if label else ""]
@@ -104,8 +108,8 @@ def _span(seconds: float) -> str:
     return plural(round(seconds), "second")
 
 
-def _fact(word: str, text: str, cells: int) -> list[Line]:
-    return hung((word.ljust(10), "muted"), text, max(30, cells), limit=2)
+def _fact(label: str, text: str, cells: int) -> list[Line]:
+    return hanging_rows((label.ljust(10), "muted"), text, max(30, cells), limit=2)
 
 
 def _wrapped(text: str, cells: int) -> list[Line]:

@@ -12,7 +12,7 @@ from backends.state.wording import listing
 from tui.details.network.network import addresses, flags
 from tui.details.sheet import Sheet, host, last_octet, spaced
 from tui.look.symbols import sym
-from tui.tables.spec import Detail, Moment
+from tui.tables.spec import Detail, RenderContext
 from tui.text.fit import cut_line, fit, width, wrap
 from tui.text.span import BLANK, Line, Span, line
 
@@ -32,54 +32,54 @@ class TopologyModel:
     """The matrix with a cursor on a service and a network. Feed it with :meth:`update`, draw :meth:`lines`."""
 
     def __init__(self) -> None:
-        self.moment: Moment | None = None
+        self.ctx: RenderContext | None = None
         self.services: tuple[Service, ...] = ()
         """Rows, by name."""
         self.networks: tuple[Network, ...] = ()
         """Columns: the routing mesh, then networks in use by name, then those that nobody uses."""
         self.row = 0
         self.column = 0
-        self.gone: Service | None = None
+        self.removed: Service | None = None
         """The service that was under the cursor until it went: no other is, until the cursor is moved."""
         self.filter = ""
         self._top = 0
         self._left = 0
 
-    def update(self, moment: Moment) -> None:
+    def update(self, ctx: RenderContext) -> None:
         """The new state; the cursor stays on its service and network."""
-        self._follow(moment)
+        self._follow(ctx)
 
-    def _follow(self, moment: Moment, *, chosen: bool = False) -> None:
+    def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
         """``chosen``: somebody wants other rows, and the next one may have the cursor."""
-        at, across = self.gone or self.service, self.network
-        self.moment = moment
-        self._choose()
+        at, across = self.removed or self.service, self.network
+        self.ctx = ctx
+        self._apply_filter()
         ids = [s.id for s in self.services]
-        self.gone = at if at is not None and at.id not in ids and not chosen else None
+        self.removed = at if at is not None and at.id not in ids and not by_user else None
         self.row = _index(ids, at.id if at else "", self.row)
         self.column = _index([n.id for n in self.networks], across.id if across else "", self.column)
 
     def filter_by(self, text: str) -> None:
         """Keeps services whose name or one of whose networks has ``text`` in it (``!`` turns it round)."""
         self.filter = text.strip()
-        if self.moment is not None:
-            self._follow(self.moment, chosen=self.gone is None)
+        if self.ctx is not None:
+            self._follow(self.ctx, by_user=self.removed is None)
 
-    def _choose(self) -> None:
-        assert self.moment is not None
-        snapshot = self.moment.snapshot
-        known = relations(snapshot)
-        wanted, turned = self.filter.removeprefix("!").lower(), self.filter.startswith("!")
+    def _apply_filter(self) -> None:
+        assert self.ctx is not None
+        snapshot = self.ctx.snapshot
+        related = relations(snapshot)
+        needle, inverted = self.filter.removeprefix("!").lower(), self.filter.startswith("!")
         services = sorted(snapshot.services.values(), key=lambda s: (s.name, s.id))
-        if wanted:
+        if needle:
             services = [
                 s
                 for s in services
-                if turned
-                is not (wanted in s.name.lower() or any(wanted in n.name.lower() for n in known.networks_of(s)))
+                if inverted
+                is not (needle in s.name.lower() or any(needle in n.name.lower() for n in related.networks_of(s)))
             ]
-        used = {n.id: n for s in services for n in known.networks_of(s)}
-        idle = [n for n in snapshot.networks.values() if n.is_swarm and n.id not in used and not wanted]
+        used = {n.id: n for s in services for n in related.networks_of(s)}
+        idle = [n for n in snapshot.networks.values() if n.is_swarm and n.id not in used and not needle]
         self.services = tuple(services)
         self.networks = (
             *sorted(used.values(), key=lambda n: (not n.ingress, n.name, n.id)),
@@ -91,7 +91,7 @@ class TopologyModel:
     @property
     def service(self) -> Service | None:
         """The service under the cursor."""
-        return self.services[self.row] if self.gone is None and self.row < len(self.services) else None
+        return self.services[self.row] if self.removed is None and self.row < len(self.services) else None
 
     @property
     def network(self) -> Network | None:
@@ -105,24 +105,24 @@ class TopologyModel:
 
     def move(self, step: str) -> bool:
         """``up down page-up page-down half-up half-down home end left right``; whether the cursor moved."""
-        before = (self.row, self.column, self.gone)
+        before = (self.row, self.column, self.removed)
         if step in _STEPS:
             # The row below has come to the place of the one that went.
-            by = _STEPS[step] - (self.gone is not None and _STEPS[step] > 0)
+            by = _STEPS[step] - (self.removed is not None and _STEPS[step] > 0)
             self.row = max(0, min(self.row + by, len(self.services) - 1))
         elif step in ("home", "end"):
             self.row = 0 if step == "home" else max(0, len(self.services) - 1)
         elif step in ("left", "right"):
             self.column = max(0, min(self.column + (1 if step == "right" else -1), len(self.networks) - 1))
         if step not in ("left", "right"):
-            self.gone = None
-        return before != (self.row, self.column, self.gone)
+            self.removed = None
+        return before != (self.row, self.column, self.removed)
 
     def move_to(self, key: Key) -> bool:
         """Puts the cursor on a service or network; ``False`` where it is not shown."""
         for index, service in enumerate(self.services):
             if service.key == key:
-                self.row, self.gone = index, None
+                self.row, self.removed = index, None
                 return True
         for index, network in enumerate(self.networks):
             if network.key == key:
@@ -134,10 +134,10 @@ class TopologyModel:
 
     def lines(self, cells: int, height: int) -> tuple[Line, ...]:
         """The matrix in ``height`` rows of ``cells`` cells, scrolled so that the cursor is in sight."""
-        if self.moment is None:
+        if self.ctx is None:
             return ()
         if not self.services:
-            return _nothing(bool(self.filter), cells)
+            return _empty_state(bool(self.filter), cells)
         names = max(11, min(23, max(width(s.name) for s in self.services), cells // 3 - 1)) + GAP
         room = max(1, (cells - 2 - names) // COLUMN)
         rows = max(1, height - HEAD)
@@ -151,8 +151,8 @@ class TopologyModel:
         return tuple(cut_line(row, cells) for row in out)
 
     def _networks_of(self, service: Service | None) -> tuple[Network, ...]:
-        assert self.moment is not None
-        return relations(self.moment.snapshot).networks_of(service) if service else ()
+        assert self.ctx is not None
+        return relations(self.ctx.snapshot).networks_of(service) if service else ()
 
     def _head(self, shown: Sequence[Network], names: int, cells: int) -> tuple[Line, Line]:
         first: list[Span] = [("  ", ""), self._corner(names)]
@@ -160,34 +160,34 @@ class TopologyModel:
         legend = whole if width(whole) <= names - GAP else f"{sym('ok')} .5 of VIP"
         second: list[Span] = [("  ", ""), (fit(legend, names), "faint")]
         for offset, network in enumerate(shown):
-            here = self._left + offset == self.column
-            first += [(fit(network.name, COLUMN - 1), "accent bold" if here else ""), (" ", "")]
+            selected = self._left + offset == self.column
+            first += [(fit(network.name, COLUMN - 1), "accent bold" if selected else ""), (" ", "")]
             second += [(fit(_kind(network), COLUMN - 1), "faint"), (" ", "")]
         right = len(self.networks) - self._left - len(shown)
         if right:
             first[-1] = (sym("more"), "accent")
         if self._left:
-            first[0] = (f" {'<' if self.moment and self.moment.ascii else '◂'}", "accent")
+            first[0] = (f" {'<' if self.ctx and self.ctx.ascii else '◂'}", "accent")
         return tuple(first), tuple(second)
 
     def _corner(self, names: int) -> Span:
         """Above the services; says so where the one under the cursor went."""
         return (
-            (f"{fit(f'gone: {self.gone.name}', names - GAP, cut='m')}{' ' * GAP}", "warn")
-            if self.gone
+            (f"{fit(f'gone: {self.removed.name}', names - GAP, cut='m')}{' ' * GAP}", "warn")
+            if self.removed
             else (fit("SERVICE", names), "muted")
         )
 
     def _row(self, index: int, shown: Sequence[Network], names: int, cells: int, near: set[str]) -> Line:
         service = self.services[index]
-        here = index == self.row and self.gone is None
+        selected = index == self.row and self.removed is None
         on = {n.id for n in self._networks_of(service)}
         vips = {v.network_id: host(v.address) for v in service.virtual_ips}
-        own = here or bool(on & near - {n.id for n in self.networks if n.ingress})
+        own = selected or bool(on & near - {n.id for n in self.networks if n.ingress})
         parts: list[Span] = [
-            (sym("cursor") if here else " ", "accent" if here else ""),
+            (sym("cursor") if selected else " ", "accent" if selected else ""),
             (" ", ""),
-            (fit(service.name, names - GAP, cut="m"), "strong bold" if here else ""),
+            (fit(service.name, names - GAP, cut="m"), "strong bold" if selected else ""),
             (" " * GAP, ""),
         ]
         for network in shown:
@@ -195,38 +195,38 @@ class TopologyModel:
                 parts.append((fit("·", COLUMN), "line"))
                 continue
             tone = "accent" if own and network.id in near else ""
-            said = last_octet(vips[network.id]) if network.id in vips else _without(service)
-            parts += [(sym("ok"), tone), (fit(f" {said}", COLUMN - 1), "muted")]
+            text = last_octet(vips[network.id]) if network.id in vips else _no_vip_text(service)
+            parts += [(sym("ok"), tone), (fit(f" {text}", COLUMN - 1), "muted")]
         row = tuple(parts)
-        if here:
+        if selected:
             return tuple((text, f"{style} on_sel".strip()) for text, style in fit(row, cells))
         return row
 
     def detail(self, cells: int) -> Detail | None:
         """Reachability of the service under the cursor."""
-        if self.moment is None or self.service is None:
+        if self.ctx is None or self.service is None:
             return None
-        return reach_detail(self.service, self.moment, cells)
+        return reach_detail(self.service, self.ctx, cells)
 
 
-def reach_detail(service: Service, moment: Moment, cells: int) -> Detail:
+def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
     """Reachability of a service: services it can and cannot reach, and those that reach it."""
-    snapshot = moment.snapshot
-    known = relations(snapshot)
-    networks = [n for n in known.networks_of(service) if not n.ingress]
-    reach = known.reaches(service)
+    snapshot = ctx.snapshot
+    related = relations(snapshot)
+    networks = [n for n in related.networks_of(service) if not n.ingress]
+    reach = related.reaches(service)
     ids = {r.service.id for r in reach} | {service.id}
     others = sorted(s.name for s in snapshot.services.values() if s.id not in ids)
     ports = [p for p in service.ports if p.published]
-    sheet = Sheet(moment, cells)
-    told = [*(r.service.name for r in reach), *others[:_NAMED], "the outside"]
-    names = min(max(width(name) for name in told) + 2, max(cells // 2, 12))
+    sheet = Sheet(ctx, cells)
+    labels = [*(r.service.name for r in reach), *others[:_NAMED], "the outside"]
+    names = min(max(width(name) for name in labels) + 2, max(cells // 2, 12))
     for other in reach:
         sheet.text(_line(True, other.service.name, f"over {listing([n.name for n in other.networks])}", names), hang=2)
     out = [n for n in networks if not n.internal]
     if out or not networks:
-        way = "through docker_gwbridge" if out else "through the bridge of its node"
-        sheet.text(_line(True, "the outside", way, names), hang=2)
+        route = "through docker_gwbridge" if out else "through the bridge of its node"
+        sheet.text(_line(True, "the outside", route, names), hang=2)
     else:
         sheet.text(_line(False, "the outside", "all its networks are internal", names), hang=2)
     sheet.head("cannot reach")
@@ -244,7 +244,7 @@ def reach_detail(service: Service, moment: Moment, cells: int) -> Detail:
         sheet.text(_line(True, "the outside", f"{port.published}/{port.protocol} on {where}", names), hang=2)
     if not reach and not ports:
         sheet.text(("none", "muted"))
-    notes = _notes(service, networks, moment)
+    notes = _notes(service, networks, ctx)
     if notes:
         sheet.gap()
         for note in notes:
@@ -253,47 +253,47 @@ def reach_detail(service: Service, moment: Moment, cells: int) -> Detail:
     return Detail(
         f"{service.name} can reach",
         sheet.lines,
-        _compact(service, reach_names(service, moment), others, moment, cells),
+        _compact(service, reach_names(service, ctx), others, ctx, cells),
         command,
     )
 
 
-def reach_names(service: Service, moment: Moment) -> list[str]:
+def reach_names(service: Service, ctx: RenderContext) -> list[str]:
     """``mysql over myoverlaynetwork``, for each service it can reach."""
     return [
         f"{r.service.name} over {listing([n.name for n in r.networks])}"
-        for r in relations(moment.snapshot).reaches(service)
+        for r in relations(ctx.snapshot).reaches(service)
     ]
 
 
-def _notes(service: Service, networks: Sequence[Network], moment: Moment) -> list[Line]:
+def _notes(service: Service, networks: Sequence[Network], ctx: RenderContext) -> list[Line]:
     notes: list[Line] = []
-    if any(n.ingress for n in relations(moment.snapshot).networks_of(service)):
+    if any(n.ingress for n in relations(ctx.snapshot).networks_of(service)):
         notes.append((("ingress carries published ports only; services cannot reach each other over it.", "muted"),))
     for network in networks:
-        use = addresses(network, moment.snapshot)
+        use = addresses(network, ctx.snapshot)
         if network_health(network, use).word in ("filling", "failing"):
-            said = (
+            warning = (
                 f" {network.name} is nearly full: {use.used} of {use.size}"
                 if use.size
                 else f" {network.name} has no subnet"
             )
-            notes.append(line((sym("look"), "warn"), said))
+            notes.append(line((sym("look"), "warn"), warning))
     return notes
 
 
-def _compact(service: Service, names: list[str], others: list[str], moment: Moment, cells: int) -> tuple[Line, ...]:
-    sheet = Sheet(moment, cells)
+def _compact(service: Service, names: list[str], others: list[str], ctx: RenderContext, cells: int) -> tuple[Line, ...]:
+    sheet = Sheet(ctx, cells)
     reached = [line((sym("check"), "ok"), f" {name}") for name in names[:6]]
     more = line((f"and {len(names) - 6} more", "muted")) if len(names) > 6 else BLANK
     sheet.text(spaced(*reached, more) if reached else (f"{service.name} shares a network with no service", "muted"))
     if others:
-        sheet.text((f"{sym('ended')} no network in common with {listing(others, most=4)}", "muted"), hang=2)
+        sheet.text((f"{sym('ended')} no network in common with {listing(others, max_items=4)}", "muted"), hang=2)
     ports = [
         f"{p.published} on {'every node' if p.mode == 'ingress' else 'its nodes'}" for p in service.ports if p.published
     ]
     if ports:
-        sheet.text((sym("check"), "ok"), f" reached from outside: {listing(ports, most=6)}", hang=2)
+        sheet.text((sym("check"), "ok"), f" reached from outside: {listing(ports, max_items=6)}", hang=2)
     return sheet.lines[:6]
 
 
@@ -308,7 +308,7 @@ def _kind(network: Network) -> str:
     return flags(network).partition(" ")[0] if not network.ingress else "mesh"
 
 
-def _without(service: Service) -> str:
+def _no_vip_text(service: Service) -> str:
     return "dnsrr" if service.endpoint_mode == "dnsrr" else ""
 
 
@@ -326,11 +326,11 @@ def _scrolled(first: int, cursor: int, room: int, count: int) -> int:
     return max(first, cursor - room + 1)
 
 
-def _nothing(filtered: bool, cells: int) -> tuple[Line, ...]:
-    bold, said = (
+def _empty_state(filtered: bool, cells: int) -> tuple[Line, ...]:
+    title, hint = (
         ("Nothing matches the filter.", "esc clears it.")
         if filtered
         else ("No services in this swarm yet.", "docker service create --network NAME IMAGE creates one on a network.")
     )
-    rows = [(bold, "strong bold")] + [(row, "muted") for row in wrap(said, max(cells - 2, 8))]
+    rows = [(title, "strong bold")] + [(row, "muted") for row in wrap(hint, max(cells - 2, 8))]
     return (BLANK, *(cut_line(line("  ", row), cells) for row in rows))

@@ -8,53 +8,53 @@ from backends.state.health import network_health
 from backends.state.relations import FEW_NETWORKS, relations
 from tui.details.blocks import Block
 from tui.details.network.network import addresses, used_line
-from tui.details.network.port import where
+from tui.details.network.port import port_nodes_text
 from tui.look.symbols import gauge, sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import number, plural
 from tui.text.fit import cut_line, fit, width
 from tui.text.span import Line, Span, line
 
 
-def _counted(moment: Moment) -> list[Network]:
+def _counted(ctx: RenderContext) -> list[Network]:
     """Networks of the swarm; of a plain engine all."""
-    networks = moment.snapshot.networks.values()
-    return [n for n in networks if n.is_swarm] if moment.snapshot.in_swarm else list(networks)
+    networks = ctx.snapshot.networks.values()
+    return [n for n in networks if n.is_swarm] if ctx.snapshot.in_swarm else list(networks)
 
 
-def _fullest(moment: Moment, found: list[Network], most: int) -> list[tuple[Network, AddressUse]]:
+def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tuple[Network, AddressUse]]:
     """The fullest networks with their addresses, the fullest first."""
-    s = moment.snapshot
-    if len(found) > FEW_NETWORKS:
+    s = ctx.snapshot
+    if len(networks) > FEW_NETWORKS:
         fullness = relations(s).fullness
-        found = sorted(found, key=lambda n: (-fullness.get(n.id, -1.0), n.name))[: 2 * most]
-    uses = [(n, addresses(n, s)) for n in found]
+        networks = sorted(networks, key=lambda n: (-fullness.get(n.id, -1.0), n.name))[: 2 * limit]
+    uses = [(n, addresses(n, s)) for n in networks]
     return sorted(uses, key=lambda pair: (-(pair[1].used / pair[1].size if pair[1].size else -1.0), pair[0].name))[
-        :most
+        :limit
     ]
 
 
-def networks_block(moment: Moment, cells: int, height: int) -> Block:
+def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
     """The fullest networks with a gauge of their addresses."""
-    found = _counted(moment)
-    shown = _fullest(moment, found, max(height - 2, 1))
+    networks = _counted(ctx)
+    shown = _fullest(ctx, networks, max(height - 2, 1))
     names = max(8, min(22, max((width(n.name) for n, _ in shown), default=8)))
     bar = max(0, min(26, cells - names - 2 - 10 - 19 - 15))
     head = [("NAME", names), ("DRIVER", 8), ("SUBNET", 17)] + ([("ADDRESSES", bar)] if bar >= 8 else [])
     rows: list[Line] = [(*((fit(t, size) + "  ", "muted") for t, size in head), (fit("USED", 11, "r"), "muted"))]
     for network, use in shown:
         rows.append(_network_row(network, use, names, bar))
-    if len(shown) < len(found):
-        rows[-1] = ((f"{len(found) - len(shown) + 1} more", "faint"),)
-    s = moment.snapshot
-    swarm, local = len(found), len(s.networks) - len(found)
+    if len(shown) < len(networks):
+        rows[-1] = ((f"{len(networks) - len(shown) + 1} more", "faint"),)
+    s = ctx.snapshot
+    swarm, local = len(networks), len(s.networks) - len(networks)
     right = f"{number(swarm)} of the swarm, {number(local)} local" if s.in_swarm else number(len(s.networks))
     return Block("Networks", tuple(rows), right)
 
 
 def _network_row(network: Network, use: AddressUse, names: int, bar: int) -> Line:
-    word = network_health(network, use).word
-    tone = {"filling": "warn", "failing": "err"}.get(word, "")
+    status = network_health(network, use).word
+    tone = {"filling": "warn", "failing": "err"}.get(status, "")
     parts: list[Span] = [
         *fit(line(network.name), names, cut="m"),
         ("  ", ""),
@@ -65,22 +65,22 @@ def _network_row(network: Network, use: AddressUse, names: int, bar: int) -> Lin
     ]
     if bar >= 8:
         parts += [*fit(gauge(use.used, use.size, bar, tone) if use.size else (), bar), ("  ", "")]
-    parts += fit(used_line(use, word), 11, "r")
+    parts += fit(used_line(use, status), 11, "r")
     if tone:
         parts.append((f" {sym('look')}", tone))
     return tuple(parts)
 
 
-def networks_in_short(moment: Moment, cells: int, height: int) -> tuple[Line, ...]:
+def compact_networks(ctx: RenderContext, cells: int, height: int) -> tuple[Line, ...]:
     """The fullest networks, a row each, for screens of 80 columns."""
     rows: list[Line] = []
-    for network, use in _fullest(moment, _counted(moment), height):
-        word = network_health(network, use).word
-        tone = {"filling": "warn", "failing": "err"}.get(word, "")
+    for network, use in _fullest(ctx, _counted(ctx), height):
+        status = network_health(network, use).word
+        tone = {"filling": "warn", "failing": "err"}.get(status, "")
         bar = max(6, min(22, cells - 18 - 2 - 16 - 3 - 20))
         gauge_line = fit(gauge(use.used, use.size, bar, tone) if use.size else (), bar)
-        said = line(
-            used_line(use, word), (" used" if use.size else "", "muted"), (f" {sym('look')}" if tone else "", tone)
+        usage = line(
+            used_line(use, status), (" used" if use.size else "", "muted"), (f" {sym('look')}" if tone else "", tone)
         )
         rows.append(
             cut_line(
@@ -90,7 +90,7 @@ def networks_in_short(moment: Moment, cells: int, height: int) -> tuple[Line, ..
                     *fit(line(", ".join(network.subnets)), 16),
                     *gauge_line,
                     ("   ", ""),
-                    *said,
+                    *usage,
                 ),
                 cells,
             )
@@ -98,9 +98,9 @@ def networks_in_short(moment: Moment, cells: int, height: int) -> tuple[Line, ..
     return tuple(rows)
 
 
-def ports_block(moment: Moment, cells: int) -> Block:
+def ports_block(ctx: RenderContext, cells: int) -> Block:
     """Published ports with their nodes; conflicts first."""
-    ports = relations(moment.snapshot).ports
+    ports = relations(ctx.snapshot).ports
     clashes = [p for p in ports if p.conflict]
     target = max(10, min(24, cells - 13 - 11 - 14))
     rows: list[Line] = [
@@ -122,7 +122,7 @@ def ports_block(moment: Moment, cells: int) -> Block:
                 ("  ", ""),
                 *fit(((port.mode, "muted"),), 9),
                 ("  ", ""),
-                (f"{sym('look')} conflict" if port.conflict else where(port, moment), tone or "muted"),
+                (f"{sym('look')} conflict" if port.conflict else port_nodes_text(port, ctx), tone or "muted"),
             )
         )
     if len(rows) == 1:

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from backends.model import EngineInfo
 from backends.quoting import command_line
+from backends.state.evaluation import services_health
 from backends.state.grouping import Memo
-from backends.state.judged import services_health
 from backends.state.relations import relations
-from tui.details.blocks import Block, beside, clipped, joints, text_cells
+from tui.details.blocks import Block, clip_rows, divider_columns, side_by_side, text_cells
 from tui.details.findings import FINDINGS
-from tui.details.overview.network import networks_block, networks_in_short, ports_block
-from tui.details.overview.swarm import in_short, nodes_block, services_block, stacks_block, swarm_block
+from tui.details.overview.network import compact_networks, networks_block, ports_block
+from tui.details.overview.swarm import compact_summary, nodes_block, services_block, stacks_block, swarm_block
 from tui.details.sheet import Sheet, spaced
 from tui.look.symbols import state, sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import number, size
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
@@ -22,17 +22,17 @@ from tui.text.span import BLANK, Line
 WIDE = 120
 
 
-def overview(moment: Moment, width: int, height: int) -> tuple[Line, ...]:
+def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
     """Everything below the findings, at most ``height`` rows of ``width`` cells; the list itself is
     ``tui.details.findings.FINDINGS``. Empty before the engine has answered."""
-    if moment.snapshot.engine is None or height < 2 or width < 20:
+    if ctx.snapshot.engine is None or height < 2 or width < 20:
         return ()
-    if not moment.snapshot.is_manager:
-        lines = _outside(moment, moment.snapshot.engine, width)
+    if not ctx.snapshot.is_manager:
+        lines = _non_manager(ctx, ctx.snapshot.engine, width)
     elif width >= WIDE:
-        lines = _wide(moment, width, height)
+        lines = _wide(ctx, width, height)
     else:
-        lines = _narrow(moment, width, height)
+        lines = _narrow(ctx, width, height)
     return _CUT.get((lines,), lambda: tuple(cut_line(row, width) for row in lines[:height]), hash((width, height)))
 
 
@@ -47,85 +47,87 @@ _SHORT: Memo[Block] = Memo()
 _PORTS: Memo[Block] = Memo()
 _STACKS: Memo[Block] = Memo()
 _CUT: Memo[tuple[Line, ...]] = Memo()
-_PICTURE: Memo[list[Line]] = Memo()
+_LAYOUT: Memo[list[Line]] = Memo()
 
 
-def _blocks(moment: Moment, cells: tuple[int, ...], height: int) -> tuple[Block, Block, Block]:
+def _blocks(ctx: RenderContext, cells: tuple[int, ...], height: int) -> tuple[Block, Block, Block]:
     """Swarm, nodes and services; each is drawn anew only when its part of the snapshot changed."""
-    s = moment.snapshot
-    health = services_health(s, moment.now)
+    s = ctx.snapshot
+    health = services_health(s, ctx.now)
     swarm = _SWARM.get(
         (s.engine, s.swarm, s.nodes, s.tasks, s.listed, health),
-        lambda: swarm_block(moment, cells[0]),
-        hash((cells[0], moment.now // 60)),
+        lambda: swarm_block(ctx, cells[0]),
+        hash((cells[0], ctx.now // 60)),
     )
-    top = _top(moment, swarm, height)
+    top = _top_height(ctx, swarm, height)
     nodes = _NODES.get(
         (s.nodes, s.tasks, s.listed),
-        lambda: nodes_block(moment, cells[1], top),
-        hash((cells[1], top, moment.now // 10)),
+        lambda: nodes_block(ctx, cells[1], top),
+        hash((cells[1], top, ctx.now // 10)),
     )
-    services = _SERVICES.get((s.services, health), lambda: services_block(moment, cells[2], top), hash((cells[2], top)))
+    services = _SERVICES.get((s.services, health), lambda: services_block(ctx, cells[2], top), hash((cells[2], top)))
     return swarm, nodes, services
 
 
-def _networks(moment: Moment, cells: int, height: int) -> Block:
-    s = moment.snapshot
+def _networks(ctx: RenderContext, cells: int, height: int) -> Block:
+    s = ctx.snapshot
     return _NETWORKS.get(
         (s.engine, s.networks, s.services, s.tasks, s.nodes),
-        lambda: networks_block(moment, cells, height),
-        hash((cells, height, moment.now // _LAG)),
+        lambda: networks_block(ctx, cells, height),
+        hash((cells, height, ctx.now // _LAG)),
     )
 
 
-def _networks_short(moment: Moment, cells: int, height: int) -> Block:
-    s = moment.snapshot
+def _networks_short(ctx: RenderContext, cells: int, height: int) -> Block:
+    s = ctx.snapshot
 
     def build() -> Block:
         count = sum(1 for n in s.networks.values() if n.is_swarm or not s.in_swarm)
-        return Block("Networks", networks_in_short(moment, cells, height), number(count))
+        return Block("Networks", compact_networks(ctx, cells, height), number(count))
 
     return _SHORT.get(
-        (s.engine, s.networks, s.services, s.tasks, s.nodes), build, hash((cells, height, moment.now // _LAG))
+        (s.engine, s.networks, s.services, s.tasks, s.nodes), build, hash((cells, height, ctx.now // _LAG))
     )
 
 
-def _ports(moment: Moment, cells: int) -> Block:
-    return _PORTS.get((relations(moment.snapshot).ports,), lambda: ports_block(moment, cells), cells)
+def _ports(ctx: RenderContext, cells: int) -> Block:
+    return _PORTS.get((relations(ctx.snapshot).ports,), lambda: ports_block(ctx, cells), cells)
 
 
-def _stacks(moment: Moment, cells: int) -> Block:
-    s = moment.snapshot
-    health = services_health(s, moment.now)
-    return _STACKS.get((s.stacks, s.services, health), lambda: stacks_block(moment, cells), cells)
+def _stacks(ctx: RenderContext, cells: int) -> Block:
+    s = ctx.snapshot
+    health = services_health(s, ctx.now)
+    return _STACKS.get((s.stacks, s.services, health), lambda: stacks_block(ctx, cells), cells)
 
 
-def _wide(moment: Moment, width: int, height: int) -> list[Line]:
+def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
     top_widths = _share(width, (45, 57, 56) if width >= 150 else (38, 44, 36))
     bottom_widths = _share(width, (89, 70))
-    blocks = _blocks(moment, tuple(text_cells(w) for w in top_widths), height)
-    top = _top(moment, blocks[0], height)
+    blocks = _blocks(ctx, tuple(text_cells(w) for w in top_widths), height)
+    top = _top_height(ctx, blocks[0], height)
     bottom = height - top
     if not bottom:
-        return _PICTURE.get(blocks, lambda: beside(blocks, top_widths, top), hash((width, height)))
+        return _LAYOUT.get(blocks, lambda: side_by_side(blocks, top_widths, top), hash((width, height)))
     left, right = (text_cells(w) for w in bottom_widths)
-    ports, stacks = _ports(moment, right), _stacks(moment, right)
-    wanted = max(len(moment.snapshot.networks) + 2, len(ports.rows) + len(stacks.rows) + 3)
-    bottom = min(bottom, wanted)
-    networks = _networks(moment, left, bottom)
+    ports, stacks = _ports(ctx, right), _stacks(ctx, right)
+    needed = max(len(ctx.snapshot.networks) + 2, len(ports.rows) + len(stacks.rows) + 3)
+    bottom = min(bottom, needed)
+    networks = _networks(ctx, left, bottom)
 
     def build() -> list[Line]:
         below = (networks, _column(ports, stacks, bottom))
-        return beside(blocks, top_widths, top) + beside(below, bottom_widths, bottom, joints(top_widths))
+        return side_by_side(blocks, top_widths, top) + side_by_side(
+            below, bottom_widths, bottom, divider_columns(top_widths)
+        )
 
-    return _PICTURE.get((*blocks, networks, ports, stacks), build, hash((width, height)))
+    return _LAYOUT.get((*blocks, networks, ports, stacks), build, hash((width, height)))
 
 
-def _top(moment: Moment, swarm: Block, height: int) -> int:
+def _top_height(ctx: RenderContext, swarm: Block, height: int) -> int:
     """Rows of the upper blocks: what the swarm has to say, or all there is where too little would be left below."""
-    wanted = max(len(swarm.rows), min(len(moment.snapshot.nodes), 8) + 3) + 1
+    needed = max(len(swarm.rows), min(len(ctx.snapshot.nodes), 8) + 3) + 1
     # Below that a second row of blocks has five rows at least, or there is none.
-    top = min(wanted, height) if height < wanted + 6 else wanted
+    top = min(needed, height) if height < needed + 6 else needed
     return height if height - top < 5 else top
 
 
@@ -135,10 +137,10 @@ def _column(upper: Block, lower: Block, height: int) -> Block:
     below = min(len(lower.rows), max(room // 3, 1))
     above = room - below - 1
     if above < 2:
-        return Block(upper.title, tuple(clipped(upper.rows, room)), upper.right)
-    first = list(clipped(upper.rows, above))
+        return Block(upper.title, tuple(clip_rows(upper.rows, room)), upper.right)
+    first = list(clip_rows(upper.rows, above))
     first += [BLANK] * (above - len(first))
-    return Block(upper.title, (*first, lower, *clipped(lower.rows, below)), upper.right)
+    return Block(upper.title, (*first, lower, *clip_rows(lower.rows, below)), upper.right)
 
 
 def _share(width: int, parts: tuple[int, ...]) -> tuple[int, ...]:
@@ -149,47 +151,51 @@ def _share(width: int, parts: tuple[int, ...]) -> tuple[int, ...]:
     return tuple(sizes)
 
 
-def _narrow(moment: Moment, width: int, height: int) -> list[Line]:
-    s = moment.snapshot
+def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
+    s = ctx.snapshot
     cells = text_cells(width)
-    health = services_health(s, moment.now)
+    health = services_health(s, ctx.now)
     short = _SWARM.get(
         (s.engine, s.nodes, s.services, s.tasks, s.listed, health),
-        lambda: Block("Swarm", in_short(moment, cells)),
+        lambda: Block("Swarm", compact_summary(ctx, cells)),
         cells,
     )
     top = min(len(short.rows) + 1, height)
     parts = [(short, top)]
     room = height - top
     if room >= 2:
-        shown = _networks_short(moment, cells, room - 1)
+        shown = _networks_short(ctx, cells, room - 1)
         below = min(len(shown.rows) + 1, room)
         parts.append((shown, below))
         room -= below
     if room >= 3 and s.stacks:
-        stacks = _stacks(moment, cells)
+        stacks = _stacks(ctx, cells)
         parts.append((stacks, min(room, len(stacks.rows) + 1)))
-    return _PICTURE.get(
+    return _LAYOUT.get(
         tuple(block for block, _ in parts),
-        lambda: [row for block, rows in parts for row in beside((block,), (width,), rows)],
+        lambda: [row for block, rows in parts for row in side_by_side((block,), (width,), rows)],
         hash((width, height)),
     )
 
 
-def _outside(moment: Moment, engine: EngineInfo, width: int) -> list[Line]:
+def _non_manager(ctx: RenderContext, engine: EngineInfo, width: int) -> list[Line]:
     """Overview of a worker, a locked or joining node, or a plain engine: its facts, its objects, the next steps."""
-    s = moment.snapshot
+    s = ctx.snapshot
     cells = text_cells(width)
     membership = engine.swarm
-    here = Sheet(moment, cells)
-    here.fact("engine", engine.name or "this engine", (f"   {engine.version}, API {engine.api_version}", "muted"))
-    here.fact("system", spaced(engine.os, (engine.kernel, "muted")))
-    here.fact("size", f"{engine.cpus} cpu, {size(engine.memory)}" if engine.memory else "")
+    engine_sheet = Sheet(ctx, cells)
+    engine_sheet.fact(
+        "engine", engine.name or "this engine", (f"   {engine.version}, API {engine.api_version}", "muted")
+    )
+    engine_sheet.fact("system", spaced(engine.os, (engine.kernel, "muted")))
+    engine_sheet.fact("size", f"{engine.cpus} cpu, {size(engine.memory)}" if engine.memory else "")
     run = sum(1 for c in s.containers.values() if c.state == "running")
-    here.fact("containers", f"{number(run)} of {number(len(s.containers))} running", ("   6 lists them", "muted"))
-    here.fact("networks", number(len(s.networks)), ("   5 lists them", "muted"))
-    here.fact("images", number(engine.images) if engine.images else "")
-    next_ = Sheet(moment, cells)
+    engine_sheet.fact(
+        "containers", f"{number(run)} of {number(len(s.containers))} running", ("   6 lists them", "muted")
+    )
+    engine_sheet.fact("networks", number(len(s.networks)), ("   5 lists them", "muted"))
+    engine_sheet.fact("images", number(engine.images) if engine.images else "")
+    next_ = Sheet(ctx, cells)
     if membership.state in ("active", "pending", "error", "locked"):
         title = "Swarm"
         _member(next_, engine)
@@ -197,33 +203,33 @@ def _outside(moment: Moment, engine: EngineInfo, width: int) -> list[Line]:
         title = "No swarm yet"
         next_.fact("swarm", state("none", "this engine is not in a swarm"))
         address = membership.node_addr or "ADDRESS"
-        next_.fact("start one", (moment.hint("^n"), "strong bold"), (" here: ", "muted"),
+        next_.fact("start one", (ctx.hint("^n"), "strong bold"), (" here: ", "muted"),
                    command_line("docker swarm init --advertise-addr", address))  # fmt: skip
         next_.fact("join one", ("a manager lets it in over SSH: n in its Nodes", ""))
         next_.text(("By hand: docker swarm join --token TOKEN MANAGER:2377, as :tokens shows it there", "muted"))
-    out = beside((Block("This engine", here.lines),), (width,), len(here.lines) + 1)
+    out = side_by_side((Block("This engine", engine_sheet.lines),), (width,), len(engine_sheet.lines) + 1)
     out.append(BLANK)
-    out += beside((Block(title, next_.lines),), (width,), len(next_.lines) + 1)
-    rows = networks_in_short(moment, cells, 6)
+    out += side_by_side((Block(title, next_.lines),), (width,), len(next_.lines) + 1)
+    rows = compact_networks(ctx, cells, 6)
     if rows:
         out.append(BLANK)
-        out += beside((Block("Networks", rows, number(len(s.networks))),), (width,), len(rows) + 1)
+        out += side_by_side((Block("Networks", rows, number(len(s.networks))),), (width,), len(rows) + 1)
     return out
 
 
 def _member(sheet: Sheet, engine: EngineInfo) -> None:
     membership = engine.swarm
-    said = {
+    status = {
         "active": state("ready", "member, a worker"),
         "pending": state("waiting", "still joining"),
         "error": state("failed", "error"),
         "locked": state("locked", "locked: needs the unlock key"),
     }[membership.state]
-    sheet.fact("this node", said)
-    sheet.words(membership.error, "err", indent=11)
+    sheet.fact("this node", status)
+    sheet.verbatim(membership.error, "err", indent=11)
     if membership.state == "locked":
         sheet.fact(
-            "unlock", (sheet.moment.hint("^n"), "strong bold"), (" asks for the key: ", "muted"), "docker swarm unlock"
+            "unlock", (sheet.ctx.hint("^n"), "strong bold"), (" asks for the key: ", "muted"), "docker swarm unlock"
         )
         return
     sheet.fact("node id", membership.node_id)

@@ -6,127 +6,127 @@ from collections.abc import Sequence
 
 from backends.model import Task
 from backends.quoting import command_line
-from backends.rollouts.rollout import Lane, Phase, ReplicaStep, Rollout, policy
+from backends.rollouts.rollout import Phase, Replica, ReplicaStep, Rollout, policy
 from backends.state.wording import plural, short_image
-from tui.details.errors import error_text, happened, last_words_block, last_words_rows
+from tui.details.errors import error_text, last_log_block, last_log_rows, state_time
 from tui.details.rollout.rollout import change_line, counts_line, failures_line, phase_line
 from tui.details.sheet import Sheet, one_row, spaced
-from tui.details.task import meaning, note, running_before, task_state_line
-from tui.tables.spec import Detail, Moment
+from tui.details.task import explain_error, note, previous_image_note, task_state_line
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import age, duration
 from tui.text.fit import cut_line, image_line, wrap
 from tui.text.span import Line, line
 
 
-def attempt_detail(lane: Lane, task: Task, number: int, run: Rollout, moment: Moment, cells: int) -> Detail:
+def attempt_detail(lane: Replica, task: Task, number: int, run: Rollout, ctx: RenderContext, cells: int) -> Detail:
     """Describes a task of a replica. ``number`` counts its attempts, 0 for one before the rollout."""
-    sheet = Sheet(moment, cells, label=13)
-    sheet.fact("state", _state(task, moment))
-    sheet.fact("node", moment.snapshot.node_name(task.node_id) if task.node_id else "none yet")
+    sheet = Sheet(ctx, cells, label=13)
+    sheet.fact("state", _state(task, ctx))
+    sheet.fact("node", ctx.snapshot.node_name(task.node_id) if task.node_id else "none yet")
     sheet.fact("image", image_line(short_image(task.image)) if task.image != run.service.image else "")
     sheet.fact("container", task.container_id[:12])
-    said = note(task, moment)
-    if said:
-        sheet.text(said)
+    task_note = note(task, ctx)
+    if task_note:
+        sheet.text(task_note)
     text = error_text(task)
     if text:
         sheet.head("Error")
-        sheet.words(text, "warn" if task.state == "pending" else "err" if task.failed else "")
-    last_words_block(sheet, [task])
-    means = meaning(text, task.exit_code) if task.failed else ""
-    if means:
+        sheet.verbatim(text, "warn" if task.state == "pending" else "err" if task.failed else "")
+    last_log_block(sheet, [task])
+    explanation = explain_error(text, task.exit_code) if task.failed else ""
+    if explanation:
         sheet.head("Explanation")
-        sheet.text(means)
-        if run.sides.fresh(task):
-            sheet.text(running_before(task, moment))
+        sheet.text(explanation)
+        if run.sides.is_new(task):
+            sheet.text(previous_image_note(task, ctx))
     policy_block(sheet, run)
-    command = equal_command(run)
+    command = rollout_command(run)
     sheet.command(command)
-    return Detail(attempt_title(lane, number, moment), sheet.lines, _compact(task, run, moment, cells), command)
+    return Detail(attempt_title(lane, number, ctx), sheet.lines, _compact(task, run, ctx, cells), command)
 
 
-def _state(task: Task, moment: Moment) -> Line:
+def _state(task: Task, ctx: RenderContext) -> Line:
     """``✗ failed, exit 1, after 4 s``."""
     parts = [f"exit {task.exit_code}" if task.exit_code and task.is_over else ""]
-    at = happened(task)
+    at = state_time(task)
     if task.failed and task.created and at >= task.created:
         parts.append(f"after {duration(at - task.created) if at - task.created >= 1 else 'less than 1 s'}")
     elif task.since is not None:
-        parts.append(f"for {age(task.since, moment.now)}")
-    return line(task_state_line(task, moment), *(f", {part}" for part in parts if part))
+        parts.append(f"for {age(task.since, ctx.now)}")
+    return line(task_state_line(task, ctx), *(f", {part}" for part in parts if part))
 
 
-def _compact(task: Task, run: Rollout, moment: Moment, cells: int) -> tuple[Line, ...]:
-    where = moment.snapshot.node_name(task.node_id) if task.node_id else "none yet"
-    rows = [one_row("state", spaced(_state(task, moment), line(("on ", "muted"), where)), cells=cells)]
+def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
+    where = ctx.snapshot.node_name(task.node_id) if task.node_id else "none yet"
+    rows = [one_row("state", spaced(_state(task, ctx), line(("on ", "muted"), where)), cells=cells)]
     text = error_text(task)
     rows += [((row, "err" if task.failed else "warn"),) for row in wrap(text, cells, limit=2)] if text else []
-    if words := last_words_rows(task, moment, cells):
-        rows += words
-    elif task.failed and meaning(text, task.exit_code):
-        rows += [((row, ""),) for row in wrap(meaning(text, task.exit_code), cells, limit=1)]
-    elif note(task, moment):
-        rows.append(((note(task, moment), ""),))
+    if log_rows := last_log_rows(task, ctx, cells):
+        rows += log_rows
+    elif task.failed and explain_error(text, task.exit_code):
+        rows += [((row, ""),) for row in wrap(explain_error(text, task.exit_code), cells, limit=1)]
+    elif note(task, ctx):
+        rows.append(((note(task, ctx), ""),))
     config = run.config
     pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
     rows.append(one_row("policy", f"{pace}; on failure {_on_failure(run)}", cells=cells))
-    back = _if_back(run) if _can_go_back(run) else ()
+    back = _rollback_preview(run) if _can_roll_back(run) else ()
     rows.append(one_row("rollback" if back else "", *back, cells=cells))
     return tuple(row for row in rows if row)[:6]
 
 
-def equal_command(run: Rollout) -> str:
+def rollout_command(run: Rollout) -> str:
     """The docker command that repeats the change where the swarm still knows it; else the one that shows it."""
     name = run.service.name
-    if run.phase.back and run.sides.by_hand:
+    if run.phase.is_rollback and run.sides.manual:
         return command_line("docker service rollback", name)
-    if run.sides.images_differ and not run.phase.back:
+    if run.sides.images_differ and not run.phase.is_rollback:
         return command_line("docker service update --image", short_image(run.service.image), name)
     return command_line("docker service ps --no-trunc", name)
 
 
-def rollout_detail(run: Rollout, moment: Moment, cells: int) -> Detail:
+def rollout_detail(run: Rollout, ctx: RenderContext, cells: int) -> Detail:
     """The detail of a rollout in the list."""
-    sheet = Sheet(moment, cells, label=13)
+    sheet = Sheet(ctx, cells, label=13)
     sheet.text(phase_line(run), "   ", change_line(run))
     sheet.text(counts_line(run))
     sheet.text(failures_line(run))
-    if not run.phase.moves and run.phase is not Phase.DONE:
+    if not run.phase.in_progress and run.phase is not Phase.DONE:
         sheet.gap()
-        sheet.text(run.convergence.sentence)
+        sheet.text(run.convergence.message)
     elif run.convergence.failures:
         sheet.head("Newest failure")
-        sheet.words(run.convergence.failures[0], "err")
+        sheet.verbatim(run.convergence.failures[0], "err")
     policy_block(sheet, run)
-    command = equal_command(run)
+    command = rollout_command(run)
     sheet.command(command)
     rows = [line(phase_line(run), "   ", change_line(run, cells - 16)), spaced(counts_line(run), failures_line(run))]
-    said = (
-        run.convergence.sentence
+    message = (
+        run.convergence.message
         if run.phase not in (Phase.DONE, Phase.UPDATING)
         else "".join(run.convergence.failures[:1])
     )
-    rows += [((text, ""),) for text in wrap(said, cells, limit=3)] if said else []
+    rows += [((text, ""),) for text in wrap(message, cells, limit=3)] if message else []
     return Detail(run.service.name, sheet.lines, tuple(cut_line(row, cells) for row in rows[:6]), command)
 
 
-def _can_go_back(run: Rollout) -> bool:
+def _can_roll_back(run: Rollout) -> bool:
     return run.phase in (Phase.UPDATING, Phase.PAUSED, Phase.STARTING) and bool(run.sides.other)
 
 
 def policy_block(sheet: Sheet, run: Rollout) -> None:
     """Update policy, and what a rollback would do."""
     config = run.config
-    sheet.head("Rollback policy" if run.phase.back else "Update policy")
+    sheet.head("Rollback policy" if run.phase.is_rollback else "Update policy")
     pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
     apart = f", {duration(config.delay)} apart" if config.delay else ""
     sheet.fact("parallelism", pace + apart)
     sheet.fact("order", config.order.replace("-", " "))
     sheet.fact("monitored", f"{duration(config.monitor)} after start" if config.monitor else "no")
     sheet.fact("on failure", _on_failure(run))
-    if _can_go_back(run):
-        sheet.head("If it rolls back", ((sheet.moment.hint("^l"), "strong bold"), (" now", "muted")))
-        sheet.text(*_if_back(run))
+    if _can_roll_back(run):
+        sheet.head("If it rolls back", ((sheet.ctx.hint("^l"), "strong bold"), (" now", "muted")))
+        sheet.text(*_rollback_preview(run))
 
 
 def _on_failure(run: Rollout) -> str:
@@ -138,24 +138,28 @@ def _on_failure(run: Rollout) -> str:
     return f"{verb} once more than {ratio:.0%} fail" if ratio else f"{verb} at the first one"
 
 
-def _if_back(run: Rollout) -> tuple[Line, ...]:
+def _rollback_preview(run: Rollout) -> tuple[Line, ...]:
     """Image, number of replicas and duration of a rollback."""
-    config = policy(run.service, back=True)
-    changed = sum(1 for lane in run.lanes if lane.step not in (ReplicaStep.WAITS, ReplicaStep.NEXT, ReplicaStep.KEPT))
-    wide = config.parallelism or max(1, changed)
+    config = policy(run.service, rollback=True)
+    changed = sum(
+        1 for lane in run.replicas if lane.step not in (ReplicaStep.WAITING, ReplicaStep.NEXT, ReplicaStep.KEPT)
+    )
+    batch_size = config.parallelism or max(1, changed)
     pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
     back = run.sides.other if run.sides.images_differ else ""
     first = line(image_line(short_image(back)), ", ") if back else line("old settings, ")
-    rounds = -(-changed // wide) if changed else 0
+    rounds = -(-changed // batch_size) if changed else 0
     seconds = rounds * (2.0 + config.delay) + config.monitor
-    told = f"{plural(changed, 'replica')}, {pace}; about {duration(seconds)}" if changed else "no replica replaced yet"
-    return (first, line(told))
+    estimate = (
+        f"{plural(changed, 'replica')}, {pace}; about {duration(seconds)}" if changed else "no replica replaced yet"
+    )
+    return (first, line(estimate))
 
 
-def attempt_title(lane: Lane, number: int, moment: Moment) -> str:
+def attempt_title(lane: Replica, number: int, ctx: RenderContext) -> str:
     """``Slot 4, first attempt``."""
-    who = f"Slot {lane.slot}" if lane.slot else moment.snapshot.node_name(lane.node_id)
+    who = f"Slot {lane.slot}" if lane.slot else ctx.snapshot.node_name(lane.node_id)
     if not number:
         return f"{who}, before the update"
-    words: Sequence[str] = ("first", "second", "third", "fourth", "fifth")
-    return f"{who}, {words[number - 1] if number <= len(words) else f'{number}th'} attempt"
+    ordinals: Sequence[str] = ("first", "second", "third", "fourth", "fifth")
+    return f"{who}, {ordinals[number - 1] if number <= len(ordinals) else f'{number}th'} attempt"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from backends.rollouts.rollout import Lane, Rollout
+from backends.rollouts.rollout import Replica, Rollout
 from backends.rollouts.timeline import Interval, IntervalKind, intervals, span
-from tui.details.blocks import merged
+from tui.details.blocks import merge_cells
 from tui.details.rollout.rollout import versions
 from tui.details.sheet import spaced
 from tui.look.symbols import sym
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import clock
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, Span, line
@@ -41,17 +41,17 @@ class Scale:
 
     def head(self, now: float) -> Line:
         """``14:31:20       :30            :40``: a full time at the first mark and at each new minute."""
-        out, told = "", ""
+        out, previous = "", ""
         for at in range(0, self.cells - 8, MARK):
             when = self.start + at / MARK * self.unit
             text = clock(when, now)
-            short = text[-3:] if told and len(text) == 8 and text[:5] == told[:5] else text
-            told = text
+            short = text[-3:] if previous and len(text) == 8 and text[:5] == previous[:5] else text
+            previous = text
             out = out.ljust(at) + ("  " if out[at:] else "") + short
         return ((out[: self.cells], "muted"),)
 
 
-def said_unit(scale: Scale) -> str:
+def format_unit(scale: Scale) -> str:
     """``10 s per mark``."""
     unit = scale.unit
     if unit < 60:
@@ -60,42 +60,42 @@ def said_unit(scale: Scale) -> str:
 
 
 def timeline(
-    run: Rollout, moment: Moment, cells: int, height: int, cursor: tuple[int, str] | None = None
+    run: Rollout, ctx: RenderContext, cells: int, height: int, cursor: tuple[int, str] | None = None
 ) -> tuple[tuple[Line, ...], str]:
     """Rows of the timeline within ``height``, and what a mark is. ``cursor`` is the slot and node that must be among
     those shown."""
-    if not run.lanes or height < 3 or cells < 40:
+    if not run.replicas or height < 3 or cells < 40:
         return (), ""
-    label = 9 if all(lane.slot for lane in run.lanes) else 14
-    begin, end = span(run, moment.now)
-    scale = Scale(begin, end, cells - label)
-    rows: list[Line] = [line(" " * label, scale.head(moment.now))]
+    label = 9 if all(lane.slot for lane in run.replicas) else 14
+    start, end = span(run, ctx.now)
+    scale = Scale(start, end, cells - label)
+    rows: list[Line] = [line(" " * label, scale.head(ctx.now))]
     legend = height >= 5
-    for lane in _shown(run.lanes, height - 1 - legend, cursor):
-        who = f"slot {lane.slot}" if lane.slot else moment.snapshot.node_name(lane.node_id)
-        rows.append((*fit(((who, "muted"),), label, cut="m"), *_row(lane, run, scale, moment, end)))
+    for lane in _shown(run.replicas, height - 1 - legend, cursor):
+        who = f"slot {lane.slot}" if lane.slot else ctx.snapshot.node_name(lane.node_id)
+        rows.append((*fit(((who, "muted"),), label, cut="m"), *_row(lane, run, scale, ctx, end)))
     if legend:
         rows += [BLANK] * (height - 1 - len(rows))
         rows.append(cut_line(line(" " * label, _legend(run)), cells))
-    return tuple(rows), said_unit(scale)
+    return tuple(rows), format_unit(scale)
 
 
-def _shown(lanes: Sequence[Lane], most: int, cursor: tuple[int, str] | None) -> Sequence[Lane]:
-    if len(lanes) <= most:
+def _shown(lanes: Sequence[Replica], limit: int, cursor: tuple[int, str] | None) -> Sequence[Replica]:
+    if len(lanes) <= limit:
         return lanes
     at = next((i for i, lane in enumerate(lanes) if (lane.slot, lane.node_id if not lane.slot else "") == cursor), 0)
-    first = max(0, min(at - most // 2, len(lanes) - most))
-    return lanes[first : first + most]
+    first = max(0, min(at - limit // 2, len(lanes) - limit))
+    return lanes[first : first + limit]
 
 
-def _row(lane: Lane, run: Rollout, scale: Scale, moment: Moment, end: float) -> Line:
+def _row(lane: Replica, run: Rollout, scale: Scale, ctx: RenderContext, end: float) -> Line:
     last = max(1, min(scale.cells - 1, scale.cell(end)))
     cells: list[Span] = [(sym("gap"), "faint")] * last
-    for interval in intervals(lane, run, moment.now):
+    for interval in intervals(lane, run, ctx.now):
         _draw(cells, interval, scale)
-    now = moment.now <= end
+    now = ctx.now <= end
     mark: Span = ("▏" if now else " ", "accent")
-    return (*merged(cells), mark)
+    return (*merge_cells(cells), mark)
 
 
 def _draw(cells: list[Span], interval: Interval, scale: Scale) -> None:

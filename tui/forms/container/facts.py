@@ -6,19 +6,19 @@ import re
 from collections.abc import Iterator, Sequence
 
 from backends.change.candidates import Candidate
-from backends.change.container.run_check import taken_ports, takes_containers, wanted_ports
+from backends.change.container.run_check import accepts_containers, requested_ports, taken_ports
 from backends.change.container.run_requests import ContainerCreate
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import find_node
-from backends.change.network.addresses import room
+from backends.change.network.addresses import describe_capacity
 from backends.change.service.check import next_free_port
 from backends.model import Network, Node
-from backends.network_survey import unasked
+from backends.network_survey import skip_reason
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.forms.lines import doubt, good, heading, pair, quiet, wrapped
-from tui.forms.service.facts import holders
-from tui.forms.spec import FormView, Offer
+from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
+from tui.forms.service.facts import nodes_with_image
+from tui.forms.spec import FieldOffer, FormView
 from tui.text.ago import size
 from tui.text.span import Line
 
@@ -35,8 +35,8 @@ _RESTART = (
 
 def node_id(view: FormView) -> str:
     """Finds the node that runs it; empty for the connected one."""
-    found = find_node(view.moment.snapshot, view.text("node")) if view.text("node") else None
-    return found.id if found is not None else ""
+    node = find_node(view.ctx.snapshot, view.text("node")) if view.text("node") else None
+    return node.id if node is not None else ""
 
 
 def _node(view: FormView) -> Node | None:
@@ -45,38 +45,38 @@ def _node(view: FormView) -> Node | None:
 
 def _nodes(view: FormView) -> dict[str, str]:
     """Returns why each node cannot run it, by ID; empty where it can. This node comes first."""
-    snapshot = view.moment.snapshot
+    snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
-    return {node.id: unasked(node, snapshot) for node in nodes}
+    return {node.id: skip_reason(node, snapshot) for node in nodes}
 
 
 def _image(view: FormView, id: str) -> str:
     """``has the image``, ``pulls the image``; empty while that is not known."""
     if not view.is_valid("IMAGE"):
         return ""
-    have, asked = holders(view)
-    return "has the image" if id in have else "pulls the image" if id in asked else ""
+    have, checked = nodes_with_image(view)
+    return "has the image" if id in have else "pulls the image" if id in checked else ""
 
 
 def _ports_taken(view: FormView, id: str) -> list[int]:
     request = view.request
-    wanted = wanted_ports(request) if isinstance(request, ContainerCreate) else []
-    taken = taken_ports(view.moment.snapshot, id) if wanted else {}
-    return [port for port, protocol in wanted if (port, protocol) in taken]
+    requested = requested_ports(request) if isinstance(request, ContainerCreate) else []
+    taken = taken_ports(view.ctx.snapshot, id) if requested else {}
+    return [port for port, protocol in requested if (port, protocol) in taken]
 
 
 def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Nodes that can run it, with image, ports and memory; those that have the image and free ports first."""
-    nodes = view.moment.snapshot.nodes
-    found = []
+    nodes = view.ctx.snapshot.nodes
+    ranked = []
     for id, why in _nodes(view).items():
         if why or typed.lower() not in nodes[id].name.lower():
             continue
         image, taken = _image(view, id), _ports_taken(view, id)
         ports = f"port {listing(list(map(str, taken)))} taken" if taken else ""
         text = "   ".join(filter(None, (image, ports, f"{size(nodes[id].memory)} memory")))
-        found.append((bool(taken), image == "pulls the image", Candidate(nodes[id].name, text)))
-    return tuple(one for *_, one in sorted(found, key=lambda row: row[:2]))
+        ranked.append((bool(taken), image == "pulls the image", Candidate(nodes[id].name, text)))
+    return tuple(one for *_, one in sorted(ranked, key=lambda row: row[:2]))
 
 
 def node_verdict(view: FormView) -> Line | None:
@@ -90,17 +90,17 @@ def node_verdict(view: FormView) -> Line | None:
 
 def node_below(view: FormView) -> Line | None:
     """Shows the nodes that cannot run it, with the reason."""
-    nodes = view.moment.snapshot.nodes
+    nodes = view.ctx.snapshot.nodes
     others = [f"{nodes[id].name}: {why}" for id, why in _nodes(view).items() if why]
-    return quiet(f"not {listing(others, 3)}") if others and view.here == "node" else None
+    return quiet(f"not {listing(others, 3)}") if others and view.focused == "node" else None
 
 
-def node_offer(view: FormView) -> Offer | None:
+def node_offer(view: FormView) -> FieldOffer | None:
     """Offers a node on which the ports are free."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
     free = next((one.text for one in node_list(view, "") if "taken" not in one.detail), "")
-    return Offer(free, (free,)) if free else None
+    return FieldOffer(free, (free,)) if free else None
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
@@ -108,12 +108,12 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
     text = view.text("node")
     if not text:
         return ()
-    found = find_node(view.moment.snapshot, text)
-    known = [one.text for one in node_list(view, "")]
-    if found is None:
-        return (error(f"node {text} not found", "node", listing(known, 5)),)
-    why = unasked(found, view.moment.snapshot)
-    return (error(f"{text} cannot be asked: {why}.", "node", listing(known, 5)),) if why else ()
+    node = find_node(view.ctx.snapshot, text)
+    eligible = [one.text for one in node_list(view, "")]
+    if node is None:
+        return (error(f"node {text} not found", "node", listing(eligible, 5)),)
+    why = skip_reason(node, view.ctx.snapshot)
+    return (error(f"{text} cannot be asked: {why}.", "node", listing(eligible, 5)),) if why else ()
 
 
 # Name, networks, ports and the rest
@@ -129,18 +129,20 @@ def name_verdict(view: FormView) -> Line | None:
 
 def _usable(view: FormView) -> list[Network]:
     snapshot = view.snapshot
-    mine = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
-    return sorted((n for n in mine if takes_containers(n)), key=lambda n: (not n.is_swarm, n.name))
+    visible = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
+    return sorted((n for n in visible if accepts_containers(n)), key=lambda n: (not n.is_swarm, n.name))
 
 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Networks that the container can be on, and those that every engine has."""
-    found = [
-        Candidate(n.name, "  ".join(filter(None, (n.driver, ", ".join(n.subnets), room(n, view.snapshot)))))
+    options = [
+        Candidate(
+            n.name, "  ".join(filter(None, (n.driver, ", ".join(n.subnets), describe_capacity(n, view.snapshot))))
+        )
         for n in _usable(view)
     ]
-    found += [Candidate("host", "the node's own network"), Candidate("none", "no network at all")]
-    return tuple(one for one in found if typed.lower() in one.text.lower())
+    options += [Candidate("host", "the node's own network"), Candidate("none", "no network at all")]
+    return tuple(one for one in options if typed.lower() in one.text.lower())
 
 
 def _networks(view: FormView) -> list[Network]:
@@ -154,12 +156,12 @@ def _networks(view: FormView) -> list[Network]:
 
 def network_verdict(view: FormView) -> Line | None:
     """Shows the free addresses of the network."""
-    found = _networks(view)
+    networks = _networks(view)
     if not view.list("network"):
         return quiet("the engine's default one")
-    if not view.is_valid("network") or len(found) != 1:
+    if not view.is_valid("network") or len(networks) != 1:
         return None
-    return good(room(found[0], view.snapshot) or found[0].driver)
+    return good(describe_capacity(networks[0], view.snapshot) or networks[0].driver)
 
 
 def publish_verdict(view: FormView) -> Line | None:
@@ -170,22 +172,22 @@ def publish_verdict(view: FormView) -> Line | None:
     return good(f"on {node.name} only" if node is not None else "free")
 
 
-def publish_offer(view: FormView) -> Offer | None:
+def publish_offer(view: FormView) -> FieldOffer | None:
     """Offers the next free port in place of the first taken one."""
-    texts, held = list(view.list("publish")), relations(view.snapshot).ports
+    texts, published = list(view.list("publish")), relations(view.snapshot).ports
     for port in _ports_taken(view, view.snapshot.node_id):
-        free = next_free_port(port + 1, "tcp", held)
+        free = next_free_port(port + 1, "tcp", published)
         for at, text in enumerate(texts):
             texts[at] = re.sub(rf"(?<![\d.]){port}(?=:\d)", str(free), text, count=1)
             if free and texts[at] != text:
-                return Offer(str(free), tuple(texts))
+                return FieldOffer(str(free), tuple(texts))
     return None
 
 
 def volume_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Volumes of the node; a path inside has to follow."""
-    own = (v.name for v in view.snapshot.volumes.values() if v.node_id in ("", view.snapshot.node_id))
-    return tuple(Candidate(f"{name}:", "volume", more=True) for name in sorted(own) if typed.lower() in name.lower())
+    names = (v.name for v in view.snapshot.volumes.values() if v.node_id in ("", view.snapshot.node_id))
+    return tuple(Candidate(f"{name}:", "volume", more=True) for name in sorted(names) if typed.lower() in name.lower())
 
 
 def restart_list(view: FormView, typed: str) -> Sequence[Candidate]:
@@ -221,37 +223,37 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     image = _image(view, view.snapshot.node_id)
     if image:
         rows.append(pair("image", good("there") if image == "has the image" else quiet("is pulled first"), cells))
-    rows += [(), *_company(view, cells), (), *_reached(view, cells)]
+    rows += [(), *_peers(view, cells), (), *_addresses(view, cells)]
     if node is not None:
         text = f"If {where} goes down, it is not started elsewhere. A service would be: n in the list of services."
         rows += [(), heading("The swarm does not look after it", (), cells), *wrapped(text, cells)]
     return rows
 
 
-def _company(view: FormView, cells: int) -> Iterator[Line]:
+def _peers(view: FormView, cells: int) -> Iterator[Line]:
     yield heading("Will be able to talk to", (), cells)
-    known = relations(view.snapshot)
+    related = relations(view.snapshot)
     networks = _networks(view)
     for network in networks:
-        others = [one.name for one in known.services_on(network)]
-        others += [one.name for one in known.containers_in(network) if not one.service_id]
+        others = [one.name for one in related.services_on(network)]
+        others += [one.name for one in related.containers_in(network) if not one.service_id]
         yield from wrapped(f"{listing(others, 6) if others else 'nobody yet'} on {network.name}", cells, "")
     if not networks:
-        alone = "none" in view.list("network")
-        text = "nobody" if alone else "what its node reaches; containers by address only, not by name"
+        isolated = "none" in view.list("network")
+        text = "nobody" if isolated else "what its node reaches; containers by address only, not by name"
         yield from wrapped(text, cells)
 
 
-def _reached(view: FormView, cells: int) -> Iterator[Line]:
+def _addresses(view: FormView, cells: int) -> Iterator[Line]:
     yield heading("Will be reached at", (), cells)
     node, request = _node(view), view.request
     address = node.address if node is not None and node.address not in ("", "0.0.0.0") else ""
     address = address or (node.name if node is not None else "localhost")
-    ports = wanted_ports(request) if isinstance(request, ContainerCreate) else []
+    ports = requested_ports(request) if isinstance(request, ContainerCreate) else []
     for port, protocol in ports:
         yield ((f"{address}:{port}" if protocol == "tcp" else f"{address}:{port}/{protocol}", ""),)
     if ports:
         name = view.snapshot.node_name(view.snapshot.node_id) if node is not None else "this machine"
-        yield doubt(f"by all who reach {name}")
+        yield caution(f"by all who reach {name}")
     else:
         yield from wrapped("its own addresses on its networks: it publishes no port", cells)

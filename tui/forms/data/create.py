@@ -8,9 +8,9 @@ from types import MappingProxyType
 
 from backends.api import Cluster, Json
 from backends.change.cli import value_types as types
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Flag, Section
 from backends.change.cli.secrets import HIDDEN
-from backends.change.cli.surroundings import Surroundings
 from backends.change.data.verbs import LIMITS, ConfigCreate, DataCreate, SecretCreate, content_of
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.request import Request
@@ -72,10 +72,10 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
     return ()
 
 
-def _compiled(request: DataCreate, around: Surroundings) -> None:
+def _check_file(request: DataCreate, environment: CommandEnvironment) -> None:
     """Reads the file: is it there, and small enough?"""
     if request.content or request.file not in ("", "-"):
-        content_of(request, around)
+        content_of(request, environment)
 
 
 def _text_flag(noun: str) -> Flag:
@@ -89,7 +89,7 @@ def _name_verdict(view: FormView) -> Line | None:
 
 def _text_verdict(view: FormView) -> Line:
     text, noun = view.text("text"), noun_of(view)
-    editor = line((view.moment.keys.get("form.editor", "^x"), "strong bold"), (" opens your editor", "muted"))
+    editor = line((view.ctx.keys.get("form.editor", "^x"), "strong bold"), (" opens your editor", "muted"))
     if not text or noun == "secret":
         return editor
     used = size(len(text.encode("utf-8", "surrogateescape")))
@@ -98,8 +98,8 @@ def _text_verdict(view: FormView) -> Line:
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
     noun = noun_of(view)
-    things = view.snapshot.configs if noun == "config" else view.snapshot.secrets
-    rows: list[Line] = [heading(f"New {noun}", quiet(f"{plural(len(things), noun)} so far"), cells)]
+    existing = view.snapshot.configs if noun == "config" else view.snapshot.secrets
+    rows: list[Line] = [heading(f"New {noun}", quiet(f"{plural(len(existing), noun)} so far"), cells)]
     for text in _ABOUT[noun]:
         rows += [*wrapped(text, cells), BLANK]
     return rows
@@ -118,7 +118,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         fields=MappingProxyType(
             {
                 name: FieldSpec("Name", verdict=_name_verdict, placeholder=f"{noun}-not-typed-yet"),
-                "FILE": FieldSpec("Or a file", "Path of the content on this machine.", needed=False),
+                "FILE": FieldSpec("Or a file", "Path of the content on this machine.", required=False),
                 "text": FieldSpec("Text" if noun == "config" else "Value", verdict=_text_verdict, lines=True),
                 "label": FieldSpec("Labels"),
             }
@@ -126,20 +126,20 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         extra=ExtraFields((_text_flag(noun),), _to_flags, _from_flags, _locate, _into),
         side=_side,
         checks=checks,
-        compiled=_compiled,
+        compiled=_check_file,
     )
 
 
-def values_of_stored(found: Json) -> tuple[str, dict[str, tuple[str, ...]]]:
+def values_of_stored(inspected: Json) -> tuple[str, dict[str, tuple[str, ...]]]:
     """(name, field values) of a config or secret as the engine tells it. A secret comes without its content."""
-    labels = nested(found, "Spec", "Labels") or {}
+    labels = nested(inspected, "Spec", "Labels") or {}
     values = {
-        "text": (config_content(found).decode("utf-8", "surrogateescape"),),
+        "text": (config_content(inspected).decode("utf-8", "surrogateescape"),),
         "label": tuple(f"{key}={value}" for key, value in sorted(labels.items())),
-        "template-driver": (str(nested(found, "Spec", "Templating", "Name") or ""),),
-        "driver": (str(nested(found, "Spec", "Driver", "Name") or ""),),
+        "template-driver": (str(nested(inspected, "Spec", "Templating", "Name") or ""),),
+        "driver": (str(nested(inspected, "Spec", "Driver", "Name") or ""),),
     }
-    return str(nested(found, "Spec", "Name")), {name: texts for name, texts in values.items() if any(texts)}
+    return str(nested(inspected, "Spec", "Name")), {name: texts for name, texts in values.items() if any(texts)}
 
 
 async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:

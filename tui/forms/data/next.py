@@ -13,7 +13,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Section
 from backends.change.data.verbs import ConfigRemove, SecretRemove
-from backends.change.data.versions import moved, next_name, references
+from backends.change.data.versions import next_name, references, rotation_update
 from backends.change.request import Request, Several
 from backends.change.run.outcome import Outcome
 from backends.change.spec import nested
@@ -22,16 +22,16 @@ from backends.model import Key, Kind
 from backends.state.relations import relations
 from tui.forms.data import create
 from tui.forms.data.create import noun_of, values_of_stored
-from tui.forms.lines import doubt, heading, quiet, wrapped
+from tui.forms.lines import caution, heading, quiet, wrapped
 from tui.forms.spec import Editing, FieldSpec, FormSpec, FormView, Gathered, Original
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.text.ago import plural
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
 
 #: Changed lines listed at most.
-_MOST = 8
+_MAX_DIFF_LINES = 8
 _SERVICES = Flag("service", types.STRING, "Services that move over to it", Section.BASIC, repeatable=True)
 
 
@@ -41,14 +41,14 @@ class Stored:
 
     name: str
     stack: str
-    held: Mapping[str, list[dict[str, Any]]]
+    by_service: Mapping[str, list[dict[str, Any]]]
     """References to it by service."""
 
 
 def _stored(view: FormView) -> Stored:
     assert view.original is not None
-    found: Stored = view.original.base
-    return found
+    stored: Stored = view.original.base
+    return stored
 
 
 async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
@@ -56,18 +56,20 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     noun = key.kind.value
     users = relations(snapshot).users(key).services
     paths = [f"/services/{segment(service.id)}{query(insertDefaults='false')}" for service in users]
-    found, *services = await asyncio.gather(cluster.inspect(key), *(cluster.engine.call("GET", p) for p in paths))
-    name, values = values_of_stored(found)
-    held = {str(nested(one, "Spec", "Name")): references(nested(one, "Spec") or {}, noun, name) for one in services}
-    held = {service: places for service, places in held.items() if places}
-    things = snapshot.configs if key.kind is Kind.CONFIG else snapshot.secrets
-    values[noun.upper()] = (next_name(name, {thing.name for thing in things.values()}),)
-    values["service"] = tuple(held)
-    stack = str(nested(found, "Spec", "Labels", "com.docker.stack.namespace") or "")
+    inspected, *services = await asyncio.gather(cluster.inspect(key), *(cluster.engine.call("GET", p) for p in paths))
+    name, values = values_of_stored(inspected)
+    by_service = {
+        str(nested(one, "Spec", "Name")): references(nested(one, "Spec") or {}, noun, name) for one in services
+    }
+    by_service = {service: places for service, places in by_service.items() if places}
+    existing = snapshot.configs if key.kind is Kind.CONFIG else snapshot.secrets
+    values[noun.upper()] = (next_name(name, {thing.name for thing in existing.values()}),)
+    values["service"] = tuple(by_service)
+    stack = str(nested(inspected, "Spec", "Labels", "com.docker.stack.namespace") or "")
     note = f"{name} stays as it is: a {noun} cannot be changed."
     if noun == "secret":
         note += " Its content cannot be read back, so type the new one in full."
-    return Gathered(original=Original(name, values, Stored(name, stack, held), note=note))
+    return Gathered(original=Original(name, values, Stored(name, stack, by_service), note=note))
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
@@ -76,14 +78,14 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
         return (FlagError("It is still being read."),)
     stored, noun, before = _stored(view), noun_of(view), view.original.values
     chosen = view.list("service")
-    stranger = next((name for name in chosen if name not in stored.held), "")
-    if stranger:
-        return (FlagError(f"{stranger} does not use {stored.name}.", "service", instead="leave it out"),)
+    unrelated = next((name for name in chosen if name not in stored.by_service), "")
+    if unrelated:
+        return (FlagError(f"{unrelated} does not use {stored.name}.", "service", instead="leave it out"),)
     same = all(view.values.get(name, ()) == before.get(name, ()) for name in ("text", "label", "template-driver"))
     if noun == "config" and same and not view.list("FILE") and view.values != before:
         return (FlagError("Nothing has changed in it.", "text"),)
     new = view.text(noun.upper())
-    updates = [moved(name, stored.held[name], noun, stored.name, new) for name in chosen]
+    updates = [rotation_update(name, stored.by_service[name], noun, stored.name, new) for name in chosen]
     return Several(parts=(request, *updates)) if updates else request
 
 
@@ -92,7 +94,7 @@ def _tasks(view: FormView, name: str) -> int:
     return service.running or service.desired if service is not None else 0
 
 
-def _price(view: FormView) -> Line | None:
+def _impact(view: FormView) -> Line | None:
     count = sum(_tasks(view, name) for name in view.list("service"))
     if not count or view.request is None:
         return None
@@ -107,23 +109,23 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
     new = view.text(noun.upper()) or "it"
     rows: list[Line] = [heading("Moves over", quiet(plural(len(chosen), "service")), cells)]
     for name in chosen:
-        places = ", ".join(str(nested(one, "File", "Name")) for one in stored.held.get(name, ()))
+        places = ", ".join(str(nested(one, "File", "Name")) for one in stored.by_service.get(name, ()))
         rows.append(heading(name, quiet(plural(_tasks(view, name), "task")), cells))
         rows += wrapped(f"{places}, as before", cells, indent=2)
     if not chosen:
-        rows += wrapped(f"No service {'moves' if stored.held else 'uses it'}.", cells)
+        rows += wrapped(f"No service {'moves' if stored.by_service else 'uses it'}.", cells)
     steps = [f"create {new}", *(f"update {name}" for name in chosen), f"ask if {stored.name} may go"]
     rows += [BLANK, heading("How it goes", quiet("stops at the first that fails"), cells)]
     rows += [cut_line(line((f"{number}  ", "muted"), text), cells) for number, text in enumerate(steps, 1)]
     if noun == "config":
         rows += [BLANK, *_difference(view, cells)]
     if chosen:
-        key = view.moment.hint("^l")
+        key = view.ctx.hint("^l")
         back = f"{key} in Services rolls each back to {stored.name}, as long as that is there."
         rows += [BLANK, heading("Undo", (), cells), *wrapped(back, cells)]
     if stored.stack:
         back = f"The compose file of stack {stored.stack} still names {stored.name}: its next deploy moves all back."
-        rows += [BLANK, doubt("Know first"), *wrapped(back, cells)]
+        rows += [BLANK, caution("Know first"), *wrapped(back, cells)]
     return rows
 
 
@@ -132,8 +134,8 @@ def _difference(view: FormView, cells: int) -> list[Line]:
     assert view.original is not None
     old, new = (values.get("text", ("",))[0].splitlines() for values in (view.original.values, view.values))
     # Both ends that are equal are left out first: comparing all of a long text takes too long for each key.
-    head = _alike(old, new)
-    tail = _alike(old[head:][::-1], new[head:][::-1])
+    head = _common_prefix(old, new)
+    tail = _common_prefix(old[head:][::-1], new[head:][::-1])
     old, new = old[head : len(old) - tail], new[head : len(new) - tail]
     rows: list[Line] = []
     for what, i, to_i, j, to_j in SequenceMatcher(None, old, new).get_opcodes():
@@ -141,25 +143,25 @@ def _difference(view: FormView, cells: int) -> list[Line]:
             rows += [line((f"{head + at:>4} − {text}", "muted")) for at, text in enumerate(old[i:to_i], i + 1)]
             rows += [line((f"{head + at:>4} + {text}", "bold")) for at, text in enumerate(new[j:to_j], j + 1)]
     count = plural(len(rows), "line") if rows else "nothing yet"
-    more = [quiet(f"and {len(rows) - _MOST} more")] if len(rows) > _MOST else []
-    return [heading("Changes", quiet(count), cells), *(cut_line(row, cells) for row in rows[:_MOST]), *more]
+    more = [quiet(f"and {len(rows) - _MAX_DIFF_LINES} more")] if len(rows) > _MAX_DIFF_LINES else []
+    return [heading("Changes", quiet(count), cells), *(cut_line(row, cells) for row in rows[:_MAX_DIFF_LINES]), *more]
 
 
-def _alike(old: Sequence[str], new: Sequence[str]) -> int:
+def _common_prefix(old: Sequence[str], new: Sequence[str]) -> int:
     """Counts the lines at the beginning that are equal."""
     pairs = enumerate(zip(old, new, strict=False))
     return next((at for at, (one, other) in pairs if one != other), min(len(old), len(new)))
 
 
-def _ended(view: FormView) -> Request | None:
+def _remove_old(view: FormView) -> Request | None:
     """Removes the old version, if no service has stayed on it."""
     stored = _stored(view)
     remove = ConfigRemove if noun_of(view) == "config" else SecretRemove
-    return remove(names=(stored.name,)) if set(stored.held) <= set(view.list("service")) else None
+    return remove(names=(stored.name,)) if set(stored.by_service) <= set(view.list("service")) else None
 
 
-def _done(view: FormView, outcome: Outcome) -> Place:
-    return Place(view.spec.view, cursor=Key(Kind(noun_of(view)), outcome.ids[0]) if outcome.ids else None)
+def _done(view: FormView, outcome: Outcome) -> Location:
+    return Location(view.spec.view, cursor=Key(Kind(noun_of(view)), outcome.ids[0]) if outcome.ids else None)
 
 
 def _next(spec: FormSpec) -> FormSpec:
@@ -175,9 +177,9 @@ def _next(spec: FormSpec) -> FormSpec:
         first="text",
         side=_side,
         gather=_gather,
-        edit=Editing(build=_build, price=_price),
+        edit=Editing(build=_build, impact=_impact),
         done=_done,
-        ended=_ended,
+        follow_up=_remove_old,
         editor=True,
     )
 

@@ -12,8 +12,8 @@ from backends.change.candidates import Candidate
 from backends.change.cli.flags import Section
 from backends.change.diagnostic import Severity
 from backends.change.names import find_container, find_network
-from backends.change.network.addresses import choices, free_addresses, problem_of, room, subnets_of
-from backends.change.network.paths import way_out
+from backends.change.network.addresses import address_problem, choices, describe_capacity, free_addresses, subnets_of
+from backends.change.network.paths import gateway_network
 from backends.change.network.requests import NetworkConnect
 from backends.change.network.users import seen_from
 from backends.change.run.outcome import Outcome
@@ -22,10 +22,10 @@ from backends.model import Container, Key, Kind, Network, Snapshot
 from backends.network_survey import Survey, survey
 from backends.state.relations import relations
 from backends.state.wording import plural
-from tui.details.network.connect import after, shares_network
+from tui.details.network.connect import effect_rows, shares_network
 from tui.forms.lines import good, quiet, wrapped
-from tui.forms.spec import FieldSpec, FormSpec, FormView, Gathered, Offer, TargetEngine
-from tui.places import Place
+from tui.forms.spec import FieldOffer, FieldSpec, FormSpec, FormView, Gathered, TargetEngine
+from tui.locations import Location
 from tui.text.span import Line
 
 
@@ -41,7 +41,7 @@ def container_of(view: FormView) -> Container | None:
 
 def joinable(container: Container | None, snapshot: Snapshot) -> tuple[list[Network], dict[str, int]]:
     """Returns (networks that a container can be connected to, count of the others by reason)."""
-    found: list[Network] = []
+    eligible: list[Network] = []
     others: dict[str, int] = {}
     node = container.node_id if container is not None else snapshot.node_id
     for network in sorted(snapshot.networks.values(), key=lambda n: (not n.is_swarm, n.name)):
@@ -52,37 +52,39 @@ def joinable(container: Container | None, snapshot: Snapshot) -> tuple[list[Netw
         if why:
             others[why] = others.get(why, 0) + 1
         else:
-            found.append(network)
-    return found, others
+            eligible.append(network)
+    return eligible, others
 
 
 def _why_not(network: Network, container: Container | None, snapshot: Snapshot) -> str:
-    known = relations(snapshot)
+    related = relations(snapshot)
     if network.config_only:
         return "config only"
-    if container is not None and known.attachment(container, network) is not None:
+    if container is not None and related.attachment(container, network) is not None:
         return "already connected"
     if network.ingress or (network.is_swarm and not network.attachable):
         return "not attachable"
-    use = known.addresses(network)
+    use = related.addresses(network)
     return "full" if use.size is not None and not use.free and not use.estimated else ""
 
 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Networks that the container can be connected to."""
-    found, _ = joinable(container_of(view), view.snapshot)
-    wanted = typed.lower()
+    networks, _ = joinable(container_of(view), view.snapshot)
+    needle = typed.lower()
     return tuple(
-        Candidate(n.name, "  ".join(filter(None, (n.driver, ", ".join(n.subnets), room(n, view.snapshot)))))
-        for n in found
-        if wanted in n.name.lower()
+        Candidate(
+            n.name, "  ".join(filter(None, (n.driver, ", ".join(n.subnets), describe_capacity(n, view.snapshot))))
+        )
+        for n in networks
+        if needle in n.name.lower()
     )
 
 
 def container_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Containers of all asked nodes that can be connected to the network, standalone ones first."""
     network, snapshot = network_of(view), view.snapshot
-    found = []
+    containers = []
     for container in snapshot.containers.values():
         if typed.lower() not in container.name.lower() or shares_network(container):
             continue
@@ -91,9 +93,9 @@ def container_list(view: FormView, typed: str) -> Sequence[Candidate]:
             or (not network.is_swarm and container.node_id != network.node_id)
         ):
             continue
-        found.append(container)
-    found.sort(key=lambda c: (bool(c.task_id), c.state != "running", c.name))
-    return tuple(Candidate(container_text(c, snapshot), _about(c, snapshot)) for c in found)
+        containers.append(container)
+    containers.sort(key=lambda c: (bool(c.task_id), c.state != "running", c.name))
+    return tuple(Candidate(container_text(c, snapshot), _about(c, snapshot)) for c in containers)
 
 
 def container_text(container: Container, snapshot: Snapshot) -> str:
@@ -115,17 +117,17 @@ def network_verdict(view: FormView) -> Line | None:
     if network is None or not view.is_valid("NETWORK"):
         return None
     kind = "attachable" if network.is_swarm else "of this node"
-    left = room(network, view.snapshot)
+    left = describe_capacity(network, view.snapshot)
     return good(left or kind)
 
 
 def network_below(view: FormView) -> Line | None:
     """Shows the number of unsuitable networks, with reasons."""
-    if view.here != "NETWORK":
+    if view.focused != "NETWORK":
         return None
-    found, others = joinable(container_of(view), view.snapshot)
+    networks, others = joinable(container_of(view), view.snapshot)
     if not others:
-        return quiet(f"{plural(len(found), 'network')} to choose from")
+        return quiet(f"{plural(len(networks), 'network')} to choose from")
     reasons = ", ".join(f"{count} {why}" for why, count in sorted(others.items()))
     return quiet(f"not offered: {reasons}")
 
@@ -144,7 +146,7 @@ def _address_verdict(flag: str, version: int) -> Callable[[FormView], Line | Non
             if network is not None and not subnets_of(network, version):
                 return quiet(f"the network has no IPv{version}")
             return quiet("automatic if empty")
-        if network is None or view.errors(flag) or problem_of(text, version, network)[0]:
+        if network is None or view.errors(flag) or address_problem(text, version, network)[0]:
             return None
         return good("free")
 
@@ -152,25 +154,25 @@ def _address_verdict(flag: str, version: int) -> Callable[[FormView], Line | Non
 
 
 def _address_list(version: int) -> Callable[[FormView, str], Sequence[Candidate]]:
-    def found(view: FormView, typed: str) -> Sequence[Candidate]:
+    def suggest(view: FormView, typed: str) -> Sequence[Candidate]:
         network = network_of(view)
         if network is None:
             return ()
         return tuple(
-            Candidate(c.address, c.words if c.free else f"taken: {c.words}")
+            Candidate(c.address, c.description if c.free else f"taken: {c.description}")
             for c in choices(network, view.snapshot, typed, version)
         )
 
-    return found
+    return suggest
 
 
-def _address_offer(flag: str, version: int) -> Callable[[FormView], Offer | None]:
-    def offer(view: FormView) -> Offer | None:
+def _address_offer(flag: str, version: int) -> Callable[[FormView], FieldOffer | None]:
+    def offer(view: FormView) -> FieldOffer | None:
         network = network_of(view)
         if network is None or not any(f.severity is Severity.ERROR for f in view.errors(flag)):
             return None
         free = free_addresses(network, view.snapshot, version, 1)
-        return Offer(free[0], (free[0],)) if free else None
+        return FieldOffer(free[0], (free[0],)) if free else None
 
     return offer
 
@@ -180,7 +182,7 @@ def priority_verdict(view: FormView) -> Line | None:
     network, container = network_of(view), container_of(view)
     if network is None or container is None:
         return quiet("highest: gateway")
-    name, stays = way_out(container, network, _priority(view), view.snapshot)
+    name, stays = gateway_network(container, network, _priority(view), view.snapshot)
     if not name:
         return quiet("highest: gateway")
     return quiet(f"gateway {'stays' if stays else 'becomes'} {name}")
@@ -200,13 +202,13 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     if network is None or container is None:
         return wrapped("Choose a network and a container to see the result.", cells)
     ip = view.text("ip") or next(iter(free_addresses(network, view.snapshot, 4, 1)), "")
-    return after(
+    return effect_rows(
         container,
         network,
         view.snapshot,
         cells,
         address=ip,
-        sure=bool(view.text("ip")),
+        address_certain=bool(view.text("ip")),
         aliases=view.list("alias"),
         priority=_priority(view),
     )
@@ -215,9 +217,9 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 def seen_from_node(view: FormView) -> Snapshot:
     """Returns the surveyed networks as the engine of the container's node sees them."""
     extra = view.gathered.extra
-    known = extra.snapshot if isinstance(extra, Survey) else view.moment.snapshot
-    container = find_container(known, view.text("CONTAINER")) if view.text("CONTAINER") else None
-    return seen_from(known, container.node_id) if container is not None else known
+    snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot
+    container = find_container(snapshot, view.text("CONTAINER")) if view.text("CONTAINER") else None
+    return seen_from(snapshot, container.node_id) if container is not None else snapshot
 
 
 def node_of(view: FormView) -> str:
@@ -231,9 +233,9 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     return Gathered(extra=await survey(cluster))
 
 
-def _done(view: FormView, outcome: Outcome) -> Place:
+def _done(view: FormView, outcome: Outcome) -> Location:
     network = network_of(view)
-    return Place("endpoints", (network.key,)) if network is not None else Place("networks")
+    return Location("endpoints", (network.key,)) if network is not None else Location("networks")
 
 
 SPEC = FormSpec(
@@ -291,5 +293,5 @@ def spec_for(kind: Kind, why_fixed: str) -> FormSpec:
         fields={**SPEC.fields, names[0]: replace(SPEC.fields[names[0]], fixed=why_fixed)},
         essentials=(*names, "alias", "ip", "gw-priority"),
         gather=None,
-        engine=TargetEngine(node_of, lambda view: view.moment.snapshot),
+        engine=TargetEngine(node_of, lambda view: view.ctx.snapshot),
     )

@@ -76,30 +76,30 @@ FIELDS = MappingProxyType(
 
 def to_flags(values: Values) -> Values:
     """Writes the extra fields into ``opt``, whose own entries win."""
-    own = [f"{KEYS[name]}={values[name][0]}" for name in ("mtu", "parent") if values.get(name)]
+    extra = [f"{KEYS[name]}={values[name][0]}" for name in ("mtu", "parent") if values.get(name)]
     if values.get("encrypted") == ("true",):
-        own.insert(0, ENCRYPTED)
-    given = values.get("opt", ())
-    keys = {text.partition("=")[0] for text in given}
-    opt = (*(text for text in own if text.partition("=")[0] not in keys), *given)
+        extra.insert(0, ENCRYPTED)
+    typed = values.get("opt", ())
+    keys = {text.partition("=")[0] for text in typed}
+    opt = (*(text for text in extra if text.partition("=")[0] not in keys), *typed)
     return {**{name: texts for name, texts in values.items() if name not in KEYS}, **({"opt": opt} if opt else {})}
 
 
 def from_flags(values: Values) -> Values:
     """Reads the extra fields out of ``opt``."""
-    found = dict(values)
+    result = dict(values)
     rest = []
     for text in values.get("opt", ()):
         key, _, value = text.partition("=")
         name = next((n for n, k in KEYS.items() if k == key), "")
         if name == "encrypted":
-            found[name] = ("false" if value in ("false", "0") else "true",)
+            result[name] = ("false" if value in ("false", "0") else "true",)
         elif name and value:
-            found[name] = (value,)
+            result[name] = (value,)
         else:
             rest.append(text)
-    found.pop("opt", None)
-    return {**found, **({"opt": tuple(rest)} if rest else {})}
+    result.pop("opt", None)
+    return {**result, **({"opt": tuple(rest)} if rest else {})}
 
 
 def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
@@ -113,10 +113,12 @@ def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     """Routes and interfaces of all nodes that can be asked."""
-    seen = await cluster.routes.look()
-    own = seen.machine(cluster.snapshot.node_id)
-    addresses = [(a.partition("/")[0], i.name) for i in own.interfaces for a in i.addresses] if own is not None else []
-    return Gathered(routes=seen.routes, addresses=tuple(addresses), extra=seen)
+    routes = await cluster.routes.fetch()
+    machine = routes.machine(cluster.snapshot.node_id)
+    addresses = (
+        [(a.partition("/")[0], i.name) for i in machine.interfaces for a in i.addresses] if machine is not None else []
+    )
+    return Gathered(routes=routes.routes, addresses=tuple(addresses), extra=routes)
 
 
 SPEC = FormSpec(

@@ -8,24 +8,24 @@ from ipaddress import IPv4Network, ip_address, ip_network
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, Severity, note, warning
 from backends.change.network import subnets
-from backends.change.network.check import offers, parent_of
+from backends.change.network.check import parent_of, suggest_subnets
 from backends.change.network.driver_options import BUILT_IN, SINGLE, options_of
 from backends.change.network.requests import NetworkCreate
-from backends.change.network.subnets import Subnet, Taken
+from backends.change.network.subnets import Subnet, UsedSubnet
 from backends.model import LinkState, Snapshot
 from backends.routes import KnownRoutes
 from backends.state.drivers import purpose
 from backends.state.wording import listing, plural
 from tui.details.network.driver_facts import DRIVERS
 from tui.forms.lines import good, heading, quiet, wrapped
-from tui.forms.spec import FormView, Offer
+from tui.forms.spec import FieldOffer, FormView
 from tui.look.symbols import gauge, sym
 from tui.text.ago import number
 from tui.text.fit import cut_line, wrap_line
 from tui.text.span import BLANK, Line, line
 
 #: Subnets compared at most.
-_SUBNETS = 13
+_MAX_SUBNETS = 13
 #: Overhead of each packet in bytes: VXLAN, and ESP on top of it.
 VXLAN_BYTES, ESP_BYTES = 50, 30
 
@@ -40,21 +40,23 @@ def is_overlay(view: FormView) -> bool:
     return driver(view) == "overlay"
 
 
-def seen(view: FormView) -> KnownRoutes:
+def known_routes(view: FormView) -> KnownRoutes:
     """Routes and interfaces, and the nodes that were not asked."""
     extra = view.gathered.extra
     return extra if isinstance(extra, KnownRoutes) else KnownRoutes()
 
 
-def used(view: FormView) -> tuple[Taken, ...]:
+def used(view: FormView) -> tuple[UsedSubnet, ...]:
     """Returns all known subnets in use."""
-    found: tuple[Taken, ...] = view.once("used", lambda: subnets.taken(view.snapshot, view.known.routes))
-    return found
+    taken: tuple[UsedSubnet, ...] = view.once(
+        "used", lambda: subnets.used_subnets(view.snapshot, view.completion.routes)
+    )
+    return taken
 
 
 def free_subnets(view: FormView, near: subnets.Subnet | None = None) -> tuple[str, ...]:
     """Finds the next free subnets."""
-    return offers(near, view.snapshot, used(view), is_overlay(view))
+    return suggest_subnets(near, view.snapshot, used(view), is_overlay(view))
 
 
 def node_id(view: FormView) -> str:
@@ -62,17 +64,17 @@ def node_id(view: FormView) -> str:
     name = view.text("node")
     if not name or driver(view) == "overlay":
         return ""
-    found = next((n for n in view.moment.snapshot.nodes.values() if n.name == name), None)
-    return found.id if found is not None else ""
+    node = next((n for n in view.ctx.snapshot.nodes.values() if n.name == name), None)
+    return node.id if node is not None else ""
 
 
 def nodes(view: FormView) -> Sequence[Candidate]:
     """Lists this node, then all others with a connected engine."""
-    snapshot = view.moment.snapshot
+    snapshot = view.ctx.snapshot
     own = snapshot.nodes.get(snapshot.node_id)
     live = [i for i, link in snapshot.links.items() if link.state is LinkState.LIVE and i in snapshot.nodes]
-    found = [Candidate(own.name if own is not None else "", "this node")]
-    return tuple(found + sorted((Candidate(snapshot.nodes[i].name) for i in live), key=lambda one: one.text))
+    options = [Candidate(own.name if own is not None else "", "this node")]
+    return tuple(options + sorted((Candidate(snapshot.nodes[i].name) for i in live), key=lambda one: one.text))
 
 
 def node_verdict(view: FormView) -> Line | None:
@@ -80,36 +82,36 @@ def node_verdict(view: FormView) -> Line | None:
     if driver(view) == "overlay":
         return quiet("all nodes")
     count = len(nodes(view))
-    if view.here == "node" and count > 1:
+    if view.focused == "node" and count > 1:
         return quiet(f"← → of {count}")
     return None if node_id(view) else quiet("this node")
 
 
 def plugins(view: FormView) -> dict[str, int]:
     """Lists plugin drivers with the number of nodes that have each."""
-    found: dict[str, int] = {}
+    counts: dict[str, int] = {}
     nodes = view.snapshot.nodes.values()
     for node in nodes:
         for plugin in node.plugins:
             if plugin.type.lower() == "network" and plugin.name not in (*BUILT_IN, *SINGLE):
-                found[plugin.name] = found.get(plugin.name, 0) + 1
+                counts[plugin.name] = counts.get(plugin.name, 0) + 1
     engine = view.snapshot.engine
     for name in engine.network_plugins if engine is not None else ():
         if name not in (*BUILT_IN, *SINGLE, "none"):
-            found.setdefault(name, 1)
-    return found
+            counts.setdefault(name, 1)
+    return counts
 
 
 def drivers(view: FormView) -> Sequence[Candidate]:
     """Lists built-in drivers, then plugins."""
     swarm = view.snapshot.is_manager
-    own = [name for name in BUILT_IN if name != "overlay" or swarm]
-    return tuple(Candidate(name, purpose(name)) for name in (*own, *sorted(plugins(view))))
+    built_in = [name for name in BUILT_IN if name != "overlay" or swarm]
+    return tuple(Candidate(name, purpose(name)) for name in (*built_in, *sorted(plugins(view))))
 
 
 def driver_verdict(view: FormView) -> Line | None:
     """Shows the keys that change the driver."""
-    if view.here == "driver":
+    if view.focused == "driver":
         return line(("← → ", ""), ("other drivers", "muted"))
     return None
 
@@ -142,8 +144,8 @@ def size_of(text: str) -> str:
 
 def subnet_verdict(view: FormView) -> Line | None:
     """Shows the number of addresses, or the default subnet."""
-    given = view.list("subnet")
-    if not given:
+    texts = view.list("subnet")
+    if not texts:
         if driver(view) not in ("bridge", "overlay") or view.text("config-from"):
             return quiet("any") if driver(view) not in ("macvlan", "ipvlan") else quiet("the LAN's")
         first = free_subnets(view)
@@ -152,23 +154,23 @@ def subnet_verdict(view: FormView) -> Line | None:
         return None
     if any(f.severity is Severity.WARNING for f in view.errors("subnet")):
         return None
-    size = size_of(given[0]) if len(given) == 1 else plural(len(given), "subnet")
+    size = size_of(texts[0]) if len(texts) == 1 else plural(len(texts), "subnet")
     return good(size) if view.gathered.extra else quiet(size)  # no approval before the routes are read
 
 
-def subnet_offer(view: FormView) -> Offer | None:
+def subnet_offer(view: FormView) -> FieldOffer | None:
     """Offers the next free subnet in place of none or a taken one."""
-    given = view.list("subnet")
-    if given and not any(f.severity > Severity.NOTE for f in view.errors("subnet")):
+    texts = view.list("subnet")
+    if texts and not any(f.severity > Severity.NOTE for f in view.errors("subnet")):
         return None
-    last = given[-1] if given else ""
-    meant = subnets.read(last)
-    if meant is not None and str(meant) != last and meant.version == 4 and not _overlapped(view, meant):
-        return Offer(str(meant), (*given[:-1], str(meant)))
-    if not given and driver(view) not in ("bridge", "overlay"):
+    last = texts[-1] if texts else ""
+    subnet = subnets.read(last)
+    if subnet is not None and str(subnet) != last and subnet.version == 4 and not _overlapped(view, subnet):
+        return FieldOffer(str(subnet), (*texts[:-1], str(subnet)))
+    if not texts and driver(view) not in ("bridge", "overlay"):
         return None
-    found = free_subnets(view, meant)
-    return Offer(f"{found[0]}, {size_of(found[0])}", (*given[:-1], found[0])) if found else None
+    free = free_subnets(view, subnet)
+    return FieldOffer(f"{free[0]}, {size_of(free[0])}", (*texts[:-1], free[0])) if free else None
 
 
 def _overlapped(view: FormView, subnet: subnets.Subnet) -> bool:
@@ -182,21 +184,21 @@ def gateway_verdict(view: FormView) -> Line | None:
     return quiet("first address")
 
 
-def gateway_offer(view: FormView) -> Offer | None:
+def gateway_offer(view: FormView) -> FieldOffer | None:
     """Offers the first address of the subnet."""
-    given = [s for s in map(subnets.read, view.list("subnet")) if s is not None and s.num_addresses > 1]
-    if not given or not any(f.severity is Severity.ERROR for f in view.errors("gateway")):
+    parsed = [s for s in map(subnets.read, view.list("subnet")) if s is not None and s.num_addresses > 1]
+    if not parsed or not any(f.severity is Severity.ERROR for f in view.errors("gateway")):
         return None
-    first = str(given[0][1])
-    return Offer(first, (first,))
+    first = str(parsed[0][1])
+    return FieldOffer(first, (first,))
 
 
 def range_verdict(view: FormView) -> Line | None:
     """Shows the number of addresses in the range."""
-    given = view.list("ip-range")
-    if not given:
+    texts = view.list("ip-range")
+    if not texts:
         return quiet("whole subnet")
-    subnet = subnets.read(given[0])
+    subnet = subnets.read(texts[0])
     if subnet is None or not view.is_valid("ip-range"):
         return None
     return good(f"{number(subnet.num_addresses)} addresses")
@@ -204,25 +206,25 @@ def range_verdict(view: FormView) -> Line | None:
 
 def attachable_below(view: FormView) -> Line | None:
     """Shows the containers that can connect."""
-    if view.here != "attachable":
+    if view.focused != "attachable":
         return None
     return quiet("standalone containers can connect" if is_overlay(view) else "any container of the node can connect")
 
 
-def _wire(view: FormView) -> tuple[int, str, str]:
+def _underlay_mtu(view: FormView) -> tuple[int, str, str]:
     """Returns (the smallest MTU between nodes, its interface, its node); 0 where none is known."""
-    found: list[tuple[int, str, str]] = []
+    links: list[tuple[int, str, str]] = []
     addresses = {n.id: n.address for n in view.snapshot.nodes.values()}
-    for machine in seen(view).machines:
-        own = addresses.get(machine.node_id, "")
+    for machine in known_routes(view).machines:
+        address = addresses.get(machine.node_id, "")
         for interface in machine.interfaces:
-            holds = any(a.partition("/")[0] == own for a in interface.addresses) if own else False
-            if interface.mtu and (holds or (not own and interface.name == machine.way_out)):
-                found.append((interface.mtu, interface.name, machine.node))
-    return min(found, default=(0, "", ""))
+            holds = any(a.partition("/")[0] == address for a in interface.addresses) if address else False
+            if interface.mtu and (holds or (not address and interface.name == machine.default_interface)):
+                links.append((interface.mtu, interface.name, machine.node))
+    return min(links, default=(0, "", ""))
 
 
-def _takes(view: FormView) -> int:
+def _overhead(view: FormView) -> int:
     """Returns the driver's overhead of each packet in bytes."""
     if not is_overlay(view):
         return 0
@@ -231,21 +233,21 @@ def _takes(view: FormView) -> int:
 
 def mtu_verdict(view: FormView) -> Line | None:
     """Shows ``✓ fits eth0, 1500``, or the default MTU."""
-    mtu, name, _ = _wire(view)
-    given = view.text("mtu")
-    if not given:
-        return quiet(f"{mtu - _takes(view) if is_overlay(view) and mtu else 1500} if empty")
+    mtu, name, _ = _underlay_mtu(view)
+    text = view.text("mtu")
+    if not text:
+        return quiet(f"{mtu - _overhead(view) if is_overlay(view) and mtu else 1500} if empty")
     if not view.is_valid("mtu") or view.errors("mtu"):
         return None
     return good(f"fits {name}, {mtu}") if mtu else None
 
 
-def mtu_offer(view: FormView) -> Offer | None:
+def mtu_offer(view: FormView) -> FieldOffer | None:
     """Offers the largest MTU that fits."""
-    mtu, _, _ = _wire(view)
+    mtu, _, _ = _underlay_mtu(view)
     if not mtu or not view.errors("mtu"):
         return None
-    return Offer(str(mtu - _takes(view)), (str(mtu - _takes(view)),))
+    return FieldOffer(str(mtu - _overhead(view)), (str(mtu - _overhead(view)),))
 
 
 def encrypted_verdict(view: FormView) -> Line | None:
@@ -260,7 +262,7 @@ def parent_verdict(view: FormView) -> Line | None:
     name = view.text("parent")
     if not name:
         return None
-    have = [m.node for m in seen(view).machines if any(i.name == name for i in m.interfaces)]
+    have = [m.node for m in known_routes(view).machines if any(i.name == name for i in m.interfaces)]
     return good(f"on {listing(have, 2)}") if have else None
 
 
@@ -270,18 +272,18 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def _checks(view: FormView) -> Iterator[Diagnostic]:
-    routes = seen(view)
+    routes = known_routes(view)
     if view.list("subnet") and routes.missing and not routes.machines:
         first, why = routes.missing[0]
         yield warning(f"It is not checked against any node's routes. {first}: {why}.", "subnet")
-    mtu, name, node = _wire(view)
-    given = view.text("mtu")
-    if given.isdecimal() and mtu and 68 <= int(given[:6]) <= 65535 and int(given) + _takes(view) > mtu:
-        adds = f", and VXLAN adds {_takes(view)} bytes" if is_overlay(view) else ""
+    mtu, name, node = _underlay_mtu(view)
+    mtu_text = view.text("mtu")
+    if mtu_text.isdecimal() and mtu and 68 <= int(mtu_text[:6]) <= 65535 and int(mtu_text) + _overhead(view) > mtu:
+        adds = f", and VXLAN adds {_overhead(view)} bytes" if is_overlay(view) else ""
         yield warning(
             f"{name} on {node} has an MTU of {mtu}{adds}: larger packets would be fragmented or lost.",
             "mtu",
-            f"{mtu - _takes(view)}",
+            f"{mtu - _overhead(view)}",
         )
     request = view.request
     if isinstance(request, NetworkCreate):
@@ -300,7 +302,7 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
 
 def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
     parent = parent_of(request)
-    machine = seen(view).machine(view.snapshot.node_id)
+    machine = known_routes(view).machine(view.snapshot.node_id)
     if not parent or machine is None or "." in parent:
         return
     interface = next((i for i in machine.interfaces if i.name == parent), None)
@@ -321,17 +323,17 @@ def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
 
 def subnet_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Lists free subnets that match the typed text; the next of the pools for an empty one."""
-    meant = subnets.read(typed)
-    found = [*free_subnets(view)]
-    if meant is not None and meant.prefixlen:
-        found = [*free_subnets(view, meant), *found]
+    subnet = subnets.read(typed)
+    free = [*free_subnets(view)]
+    if subnet is not None and subnet.prefixlen:
+        free = [*free_subnets(view, subnet), *free]
     elif typed:
-        found += _begun(view, typed)
-    found = [text for text in dict.fromkeys(found) if text.startswith(typed) or meant is not None]
-    return tuple(Candidate(text, f"free, {size_of(text)}") for text in found[:6])
+        free += _with_prefix(view, typed)
+    free = [text for text in dict.fromkeys(free) if text.startswith(typed) or subnet is not None]
+    return tuple(Candidate(text, f"free, {size_of(text)}") for text in free[:6])
 
 
-def _begun(view: FormView, typed: str) -> Iterator[str]:
+def _with_prefix(view: FormView, typed: str) -> Iterator[str]:
     """Finds free subnets that begin with the typed bytes: ``10.42.0.0/24`` for ``10.42.``."""
     parts = [p for p in typed.partition("/")[0].split(".") if p]
     if not 1 <= len(parts) <= 3 or any(not p.isdecimal() or int(p) > 255 for p in parts):
@@ -340,42 +342,42 @@ def _begun(view: FormView, typed: str) -> Iterator[str]:
     if not whole:
         return
     base = ".".join([*whole, *["0"] * (4 - len(whole))])
-    yield from subnets.free(used(view), ((f"{base}/{8 * len(whole)}", 24),), 3)
+    yield from subnets.free_subnets(used(view), ((f"{base}/{8 * len(whole)}", 24),), 3)
 
 
 def gateway_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Lists first and last address of each subnet."""
-    found = []
+    options = []
     for subnet in map(subnets.read, view.list("subnet")):
         if subnet is None or subnet.num_addresses < 4:
             continue
-        found.append(Candidate(str(subnet[1]), f"the first of {subnet}"))
+        options.append(Candidate(str(subnet[1]), f"the first of {subnet}"))
         if subnet.version == 4:
-            found.append(Candidate(str(subnet[-2]), f"the last of {subnet}"))
-    return tuple(one for one in found if one.text.startswith(typed))
+            options.append(Candidate(str(subnet[-2]), f"the last of {subnet}"))
+    return tuple(one for one in options if one.text.startswith(typed))
 
 
 def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Interfaces of this node."""
-    machine = seen(view).machine(view.snapshot.node_id)
-    found = machine.interfaces if machine is not None else ()
+    machine = known_routes(view).machine(view.snapshot.node_id)
+    interfaces = machine.interfaces if machine is not None else ()
     return tuple(
         Candidate(i.name, ", ".join(i.addresses) or ("up" if i.up else "down"))
-        for i in found
+        for i in interfaces
         if typed in i.name and not i.name.startswith(("veth", "docker", "br-"))
     )
 
 
 def option_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Options of the driver; behind ``=`` the values of one."""
-    key, given, _ = typed.partition("=")
+    key, equals, _ = typed.partition("=")
     for option in options_of(driver(view)):
-        if given and option.key == key:
-            found = [Candidate(f"{key}={value}", option.help) for value in option.values]
-            return tuple(one for one in found if one.text.startswith(typed))
+        if equals and option.key == key:
+            values = [Candidate(f"{key}={value}", option.help) for value in option.values]
+            return tuple(one for one in values if one.text.startswith(typed))
     taken = {text.partition("=")[0] for text in view.list("opt")} - {key}
     return tuple(
-        Candidate(f"{o.key}=", f"{o.help}; {o.takes}", more=True)
+        Candidate(f"{o.key}=", f"{o.help}; {o.accepts}", more=True)
         for o in options_of(driver(view))
         if key.lower() in o.key.lower() and o.key not in taken
     )
@@ -392,61 +394,61 @@ def config_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
     """Shows the right column: subnets in use, address pools, capacity; or the drivers."""
-    if view.here == "driver":
+    if view.focused == "driver":
         return [*_drivers(view, cells), BLANK, *_pool(view, cells)]
-    return [*_against(view, cells), BLANK, *_pool(view, cells), BLANK, *_holds(view, cells)]
+    return [*_overlaps(view, cells), BLANK, *_pool(view, cells), BLANK, *_capacity(view, cells)]
 
 
-def _against(view: FormView, cells: int) -> list[Line]:
+def _overlaps(view: FormView, cells: int) -> list[Line]:
     """Shows the last valid subnet against networks, routes and interfaces of all nodes."""
-    meant = next((s for s in map(subnets.read, reversed(view.list("subnet"))) if s is not None), None)
-    title = f"{meant} against those in use" if meant is not None else "Subnets in use"
+    chosen = next((s for s in map(subnets.read, reversed(view.list("subnet"))) if s is not None), None)
+    title = f"{chosen} against those in use" if chosen is not None else "Subnets in use"
     rows: list[Line] = [((title, "strong bold"),)]
     groups = _groups(used(view), view.snapshot)
-    if meant is not None:
-        groups.sort(key=lambda one: not one[0].overlaps(meant) if one[0].version == meant.version else True)
-    shown = groups if len(groups) <= _SUBNETS else groups[: _SUBNETS - 1]
-    for subnet, what, own in shown:
-        rows.append(_row(subnet, what, own, meant, view, cells))
+    if chosen is not None:
+        groups.sort(key=lambda one: not one[0].overlaps(chosen) if one[0].version == chosen.version else True)
+    shown = groups if len(groups) <= _MAX_SUBNETS else groups[: _MAX_SUBNETS - 1]
+    for subnet, what, entry in shown:
+        rows.append(_row(subnet, what, entry, chosen, view, cells))
     if len(shown) < len(groups):
-        rows.append(quiet(f"  and {len(groups) - len(shown)} more" + (", none overlaps" if meant is not None else "")))
-    for name, why in seen(view).missing[:4]:
+        rows.append(quiet(f"  and {len(groups) - len(shown)} more" + (", none overlaps" if chosen is not None else "")))
+    for name, why in known_routes(view).missing[:4]:
         rows += wrap_line(line(("? ", "muted"), f"{name:<17} ", (why, "muted")), cells, indent=2)
-    if len(seen(view).missing) > 4:
-        rows.append(quiet(f"? and {len(seen(view).missing) - 4} more not asked"))
+    if len(known_routes(view).missing) > 4:
+        rows.append(quiet(f"? and {len(known_routes(view).missing) - 4} more not asked"))
     if not view.gathered.extra:
         rows.append(quiet("reading the routes of the nodes"))
     return rows
 
 
-def _row(subnet: Subnet, what: str, own: Taken, meant: Subnet | None, view: FormView, cells: int) -> Line:
-    clash = meant is not None and meant.version == subnet.version and subnet.overlaps(meant)
-    of_parent = own.network is None and own.interface == view.text("parent") and bool(own.interface)
+def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, view: FormView, cells: int) -> Line:
+    clash = chosen is not None and chosen.version == subnet.version and subnet.overlaps(chosen)
+    of_parent = entry.network is None and entry.interface == view.text("parent") and bool(entry.interface)
     mark: Line = (("  ", ""),)
-    if meant is not None:
+    if chosen is not None:
         mark = ((f"{sym('fail')} ", "err"),) if clash and not of_parent else ((f"{sym('check')} ", "ok"),)
     style = "err" if clash and not of_parent else ""
     return cut_line(line(mark, (f"{subnet!s:<17} ", style), (what, "muted")), cells)
 
 
-def _groups(found: Iterable[Taken], snapshot: Snapshot) -> list[tuple[Subnet, str, Taken]]:
+def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
     """Returns each subnet once: routes first, then swarm networks, then local ones."""
     nodes = max(1, len(snapshot.nodes))
-    rows: dict[tuple[str, str], tuple[int, Taken, set[str]]] = {}
-    for one in found:
-        name = one.network.name if one.network is not None else one.interface or "a route"
-        rank = 0 if one.network is None else 1 if one.network.is_swarm else 2
-        where = {r.node for r in one.routes} if one.network is None else {one.network.node_id}
-        held = rows.setdefault((str(one.subnet), name), (rank, one, set()))
+    rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}
+    for entry in taken:
+        name = entry.network.name if entry.network is not None else entry.interface or "a route"
+        rank = 0 if entry.network is None else 1 if entry.network.is_swarm else 2
+        where = {r.node for r in entry.routes} if entry.network is None else {entry.network.node_id}
+        held = rows.setdefault((str(entry.subnet), name), (rank, entry, set()))
         held[2].update(where)
     out = []
-    for (text, name), (_, one, where) in sorted(rows.items(), key=lambda row: row[1][0]):
-        out.append((ip_network(text), f"{name}{_on(one, where, nodes, snapshot)}", one))
+    for (text, name), (_, entry, where) in sorted(rows.items(), key=lambda row: row[1][0]):
+        out.append((ip_network(text), f"{name}{_node_suffix(entry, where, nodes, snapshot)}", entry))
     return out
 
 
-def _on(one: Taken, where: set[str], nodes: int, snapshot: Snapshot) -> str:
-    if one.network is not None and (one.network.is_swarm or nodes == 1):
+def _node_suffix(entry: UsedSubnet, where: set[str], nodes: int, snapshot: Snapshot) -> str:
+    if entry.network is not None and (entry.network.is_swarm or nodes == 1):
         return ""
     if len(where) == nodes and nodes > 1:
         return ", all nodes"
@@ -464,18 +466,18 @@ def _pool(view: FormView, cells: int) -> list[Line]:
         return []
     pools = subnets.pools(view.snapshot, overlay)
     title = "Swarm address pools" if overlay else "Local address pools"
-    said = ", ".join(f"{base} size {size}" for base, size in pools[:2]) + (", …" if len(pools) > 2 else "")
-    rows: list[Line] = [heading(title, ((said, "muted"),) if len(said) < cells - len(title) - 2 else (), cells)]
-    if len(said) >= cells - len(title) - 2:
-        rows += wrapped(said, cells, limit=2)
-    own = [t for t in used(view) if t.network is not None and t.network.is_swarm == overlay]
+    summary = ", ".join(f"{base} size {size}" for base, size in pools[:2]) + (", …" if len(pools) > 2 else "")
+    rows: list[Line] = [heading(title, ((summary, "muted"),) if len(summary) < cells - len(title) - 2 else (), cells)]
+    if len(summary) >= cells - len(title) - 2:
+        rows += wrapped(summary, cells, limit=2)
+    allocated = [t for t in used(view) if t.network is not None and t.network.is_swarm == overlay]
     count = total = 0
     for base, size in pools:
         pool = subnets.read(base)
         if pool is None:
             continue
         total += 1 << max(0, size - pool.prefixlen)
-        count += sum(1 for t in own if t.subnet.version == pool.version and t.subnet.overlaps(pool))
+        count += sum(1 for t in allocated if t.subnet.version == pool.version and t.subnet.overlaps(pool))
     bar = gauge(count, total, max(8, min(30, cells - 20)), "")
     rows.append(line(bar, (f"  {number(count)} of {number(total)}", "muted")))
     free = free_subnets(view)
@@ -484,26 +486,26 @@ def _pool(view: FormView, cells: int) -> list[Line]:
     return rows
 
 
-def _holds(view: FormView, cells: int) -> list[Line]:
+def _capacity(view: FormView, cells: int) -> list[Line]:
     """Shows the number of services that fit."""
-    given = next((s for s in map(subnets.read, view.list("subnet")) if isinstance(s, IPv4Network)), None)
-    if given is None:
+    subnet = next((s for s in map(subnets.read, view.list("subnet")) if isinstance(s, IPv4Network)), None)
+    if subnet is None:
         free = free_subnets(view) if driver(view) in ("bridge", "overlay") else ()
         read = subnets.read(free[0]) if free else None
-        given = read if isinstance(read, IPv4Network) else None
-    if given is None:
+        subnet = read if isinstance(read, IPv4Network) else None
+    if subnet is None:
         return []
-    count = max(0, given.num_addresses - 3)
-    rows: list[Line] = [((f"A /{given.prefixlen} holds", "strong bold"),)]
+    count = max(0, subnet.num_addresses - 3)
+    rows: list[Line] = [((f"A /{subnet.prefixlen} holds", "strong bold"),)]
     if not is_overlay(view):
         return [*rows, quiet(f"{number(count)} containers")]
     nodes = max(1, len(view.snapshot.nodes))
-    one = max(0, count - nodes)
-    words = (
-        f"{number(count)} = services + tasks + one per node: about {number(one // 2)} services of one replica, or "
-        f"{number(max(0, one // 11))} of ten, on {plural(nodes, 'node')}"
+    available = max(0, count - nodes)
+    text = (
+        f"{number(count)} = services + tasks + one per node: about {number(available // 2)} services of one replica, or "
+        f"{number(max(0, available // 11))} of ten, on {plural(nodes, 'node')}"
     )
-    return [*rows, *wrapped(words, cells, limit=4)]
+    return [*rows, *wrapped(text, cells, limit=4)]
 
 
 def _drivers(view: FormView, cells: int) -> list[Line]:
@@ -511,18 +513,20 @@ def _drivers(view: FormView, cells: int) -> list[Line]:
     rows: list[Line] = [(("Drivers", "strong bold"),)]
     chosen = driver(view)
     for fact in DRIVERS:
-        here = fact.name == chosen
+        selected = fact.name == chosen
         name = "none" if fact.name == "null" else fact.name
-        mark = (f"{sym('cursor')} " if here else "  ", "accent")
-        made = fact.create != ""
-        said = fact.take if made else f"{fact.what}: exists once on each node"
-        rows.append(line(mark, (name, "strong bold" if here else "" if made else "faint")))
-        style = "" if here else "muted" if made else "faint"
-        rows += wrapped(said, cells, style, indent=4, limit=3)
+        mark = (f"{sym('cursor')} " if selected else "  ", "accent")
+        creatable = fact.create != ""
+        text = fact.use_case if creatable else f"{fact.summary}: exists once on each node"
+        rows.append(line(mark, (name, "strong bold" if selected else "" if creatable else "faint")))
+        style = "" if selected else "muted" if creatable else "faint"
+        rows += wrapped(text, cells, style, indent=4, limit=3)
     nodes = len(view.snapshot.nodes)
     for name, count in sorted(plugins(view).items()):
-        here = name == chosen
+        selected = name == chosen
         where = f"plugin on {count} of {nodes} nodes" if nodes > 1 else "plugin"
-        rows.append(line((f"{sym('cursor')} " if here else "  ", "accent"), (name, "strong bold" if here else "")))
+        rows.append(
+            line((f"{sym('cursor')} " if selected else "  ", "accent"), (name, "strong bold" if selected else ""))
+        )
         rows.append(line("    ", (where, "muted")))
     return rows

@@ -16,20 +16,20 @@ from backends.change.network import subnets
 from backends.change.network.driver_options import PARENT
 from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
-from backends.change.network.shared import Share, card_of, divided, shared_network, upper_half
+from backends.change.network.shared import NodeAllocation, parent_interface, shared_network, split_pool, upper_half
 from backends.change.network.subnets import Subnet
+from backends.change.plan_summary import Together
 from backends.change.request import Request
-from backends.change.story import Together
 from backends.model import Snapshot
 from backends.routes import NodeRoutes
 from backends.state.wording import listing, plural
-from tui.forms.lines import doubt, good, heading, quiet, wrapped
+from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.network import create, facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, TargetEngine, Values
 from tui.text.span import BLANK, Line
 
 #: Begin of the names of the nodes' fields, and what leaves a node out.
-_ON, _OUT = "on-", "none"
+_NODE_PREFIX, _EXCLUDE = "on-", "none"
 _EXTRA = (
     Flag("kind", types.STRING, "Driver", Section.BASIC, default="macvlan", choices=("macvlan", "ipvlan")),
     Flag("vlan", types.STRING, "Number of the VLAN that its containers join", Section.BASIC),
@@ -37,24 +37,26 @@ _EXTRA = (
 
 
 @dataclass(frozen=True, slots=True)
-class _Row:
+class _NodeRow:
     """A node in the form: its part, and what is wrong with it."""
 
     field: str
-    share: Share | None
-    wrong: Diagnostic | None = None
+    share: NodeAllocation | None
+    problem: Diagnostic | None = None
 
 
 def _subnet(view: FormView) -> Subnet | None:
     """The subnet typed, else that of this node's own network."""
-    given = view.list("subnet")
-    if given or view.text("vlan"):
-        return subnets.read(given[0]) if given else None
-    machine = facts.seen(view).machine(view.snapshot.node_id)
+    texts = view.list("subnet")
+    if texts or view.text("vlan"):
+        return subnets.read(texts[0]) if texts else None
+    machine = facts.known_routes(view).machine(view.snapshot.node_id)
     node = view.snapshot.nodes.get(view.snapshot.node_id)
-    card = card_of(machine, node.address if node is not None else "", None) if machine is not None else ""
-    own = next((i.addresses for i in machine.interfaces if i.name == card), ()) if machine is not None else ()
-    return next((subnet for subnet in map(subnets.read, own) if subnet is not None), None)
+    interface = parent_interface(machine, node.address if node is not None else "", None) if machine is not None else ""
+    addresses = (
+        next((i.addresses for i in machine.interfaces if i.name == interface), ()) if machine is not None else ()
+    )
+    return next((subnet for subnet in map(subnets.read, addresses) if subnet is not None), None)
 
 
 def _within(part: Subnet, subnet: Subnet) -> bool:
@@ -66,131 +68,149 @@ def _pool(view: FormView) -> Subnet | None:
     return subnets.read(view.text("ip-range")) or (upper_half(subnet) if subnet is not None else None)
 
 
-def _rows(view: FormView) -> tuple[_Row, ...]:
-    found: tuple[_Row, ...] = view.once("shares", lambda: tuple(_judged(view)))
-    return found
+def _rows(view: FormView) -> tuple[_NodeRow, ...]:
+    rows: tuple[_NodeRow, ...] = view.once("shares", lambda: tuple(_validate_rows(view)))
+    return rows
 
 
-def _judged(view: FormView) -> Iterator[_Row]:
-    fields = [flag.name for flag in view.spec.extra.flags if flag.name.startswith(_ON)]
+def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
+    fields = [flag.name for flag in view.spec.extra.flags if flag.name.startswith(_NODE_PREFIX)]
     pool, subnet = _pool(view), _subnet(view)
-    parts = divided(pool, len(fields)) if pool is not None else ()
+    parts = split_pool(pool, len(fields)) if pool is not None else ()
     taken: list[tuple[Subnet, str]] = []
     for number, field in enumerate(fields):
         if subnet is None or not parts:
-            yield _Row(field, None)
+            yield _NodeRow(field, None)
             continue
-        share, wrong = _part(view, field, subnet, parts[number])
+        share, problem = _part(view, field, subnet, parts[number])
         other = next((name for one, name in taken if one.overlaps(share.range)), "")
-        if other and wrong is None:
-            wrong = error(f"{share.range} overlaps the part of {other}.", field)
+        if other and problem is None:
+            problem = error(f"{share.range} overlaps the part of {other}.", field)
         taken.append((share.range, share.node))
-        yield _Row(field, share, wrong)
+        yield _NodeRow(field, share, problem)
 
 
-def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Share, Diagnostic | None]:
+def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
     """The part of a node: what is typed, else its interface in the subnet and the next range."""
-    name, words = field.removeprefix(_ON), view.text(field).split()
-    node, seen = find_node(view.moment.snapshot, name), facts.seen(view)
+    name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
+    node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
     machine = seen.machine(node.id) if node is not None else None
     vlan, why = view.text("vlan"), next((why for one, why in seen.missing if one == name), "not asked yet")
-    cards = [word for word in words if "/" not in word]
+    interfaces = [word for word in words if "/" not in word]
     chosen = next((word for word in words if "/" in word), "")
-    given = subnets.read(chosen) if chosen else part
-    card = view.text(PARENT) or (card_of(machine, node.address if node is not None else "", subnet) if machine else "")
-    out = cards == [_OUT]
-    parent = cards[0] if cards and not out else f"{card}.{vlan}" if card and vlan else card
-    share = Share(name, parent, given or part, "left out" if out else "" if parent else why)
-    if len(cards) > 1 or len(words) > len(cards) + 1:
+    ip_range = subnets.read(chosen) if chosen else part
+    interface = view.text(PARENT) or (
+        parent_interface(machine, node.address if node is not None else "", subnet) if machine else ""
+    )
+    excluded = interfaces == [_EXCLUDE]
+    parent = (
+        interfaces[0] if interfaces and not excluded else f"{interface}.{vlan}" if interface and vlan else interface
+    )
+    share = NodeAllocation(name, parent, ip_range or part, "left out" if excluded else "" if parent else why)
+    if len(interfaces) > 1 or len(words) > len(interfaces) + 1:
         return share, error("That is more than an interface and a range.", field, "eth0 10.30.130.16/28")
-    if given is None or not _within(given, subnet):
+    if ip_range is None or not _within(ip_range, subnet):
         return share, error(f"{chosen} is no part of {subnet}.", field, str(part))
-    return share, _parent_problem(view, field, share, machine) if not share.why_not else None
+    return share, _parent_problem(view, field, share, machine) if not share.skip_reason else None
 
 
-def _parent_problem(view: FormView, field: str, share: Share, machine: NodeRoutes | None) -> Diagnostic | None:
+def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: NodeRoutes | None) -> Diagnostic | None:
     """An interface that is not there, or that another network has: it takes one of them."""
     names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
     if names and share.parent not in names and share.parent.partition(".")[0] not in names:
         return error(f"{share.node} has no interface {share.parent}.", field, listing(names, 4))
-    networks = view.moment.snapshot.networks.values()
+    networks = view.ctx.snapshot.networks.values()
     sources = {one.config_from for one in networks if one.config_from}
     for other in networks:
-        here = machine is not None and other.node_id == machine.node_id and other.options.get(PARENT) == share.parent
-        if here and (other.name in sources or not other.config_only):
+        same_parent = (
+            machine is not None and other.node_id == machine.node_id and other.options.get(PARENT) == share.parent
+        )
+        if same_parent and (other.name in sources or not other.config_only):
             return error(f"{share.parent} carries {other.name} already, and takes one such network.", field, "a VLAN")
     return None
 
 
 def _checks(view: FormView) -> Sequence[Diagnostic]:
-    found = list(check_name(view.text("NETWORK"), "NETWORK")) if view.text("NETWORK") else []
-    vlan, given = view.text("vlan"), view.list("subnet")
+    errors = list(check_name(view.text("NETWORK"), "NETWORK")) if view.text("NETWORK") else []
+    vlan, texts = view.text("vlan"), view.list("subnet")
     if vlan and not (vlan.isdecimal() and 1 <= int(vlan[:5]) <= 4094):
-        found.append(error(f"{vlan} is no VLAN.", "vlan", "a number from 1 to 4094"))
-    if len(given) > 1:
-        found.append(error("It takes one subnet here.", "subnet", given[0]))
+        errors.append(error(f"{vlan} is no VLAN.", "vlan", "a number from 1 to 4094"))
+    if len(texts) > 1:
+        errors.append(error("It takes one subnet here.", "subnet", texts[0]))
     pool, subnet, rows = _pool(view), _subnet(view), _rows(view)
     if subnet is not None:
-        for name, such in (("gateway", f"{subnet[1]}/{subnet.max_prefixlen}"), ("ip-range", str(upper_half(subnet)))):
-            text, ending = view.text(name), such[such.index("/") :] if name == "gateway" else ""
+        for name, example in (
+            ("gateway", f"{subnet[1]}/{subnet.max_prefixlen}"),
+            ("ip-range", str(upper_half(subnet))),
+        ):
+            text, ending = view.text(name), example[example.index("/") :] if name == "gateway" else ""
             part = subnets.read(text + ending) if text else subnet
             if part is None or not _within(part, subnet):
-                found.append(error(f"{text} is no part of {subnet}.", name, such.removesuffix(ending)))
-    if subnet is None and not given and view.gathered.extra is not None:
+                errors.append(error(f"{text} is no part of {subnet}.", name, example.removesuffix(ending)))
+    if subnet is None and not texts and view.gathered.extra is not None:
         whose = f"VLAN {vlan}" if vlan else "the LAN"
-        found.append(error(f"The subnet of {whose} is not known here.", "subnet", "such as 10.30.130.0/24"))
-    if pool is not None and not divided(pool, len(rows)):
-        found.append(error(f"{pool} is too small for {plural(len(rows), 'node')}.", "ip-range", "a larger one"))
-    found += [row.wrong for row in rows if row.wrong is not None]
-    if rows and all(row.share is not None and row.share.why_not for row in rows) and view.gathered.extra is not None:
-        found.append(error("No node is left to make it on.", rows[0].field, "an interface, such as eth0"))
-    return found
+        errors.append(error(f"The subnet of {whose} is not known here.", "subnet", "such as 10.30.130.0/24"))
+    if pool is not None and not split_pool(pool, len(rows)):
+        errors.append(error(f"{pool} is too small for {plural(len(rows), 'node')}.", "ip-range", "a larger one"))
+    errors += [row.problem for row in rows if row.problem is not None]
+    if (
+        rows
+        and all(row.share is not None and row.share.skip_reason for row in rows)
+        and view.gathered.extra is not None
+    ):
+        errors.append(error("No node is left to make it on.", rows[0].field, "an interface, such as eth0"))
+    return errors
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     """Nothing while a node's part is wrong: its field says why."""
-    shares, subnet = [row.share for row in _rows(view) if row.share is not None and row.wrong is None], _subnet(view)
-    if not isinstance(request, NetworkCreate) or subnet is None or all(share.why_not for share in shares):
+    shares, subnet = [row.share for row in _rows(view) if row.share is not None and row.problem is None], _subnet(view)
+    if not isinstance(request, NetworkCreate) or subnet is None or all(share.skip_reason for share in shares):
         return ()
     gateway = view.text("gateway") or str(subnet[1])
-    driver, machines = view.text("kind") or "macvlan", facts.seen(view).machines
+    driver, machines = view.text("kind") or "macvlan", facts.known_routes(view).machines
     change = shared_network(request, driver, subnet, gateway, shares, machines)
-    return with_placeholder(change, view.moment.snapshot.engine)
+    return with_placeholder(change, view.ctx.snapshot.engine)
 
 
 def _to_flags(values: Values) -> Values:
     # Gateway and range are judged here: their subnet may be the one taken where none is typed.
-    own = {"gateway", "ip-range", *(flag.name for flag in _EXTRA), *(name for name in values if name.startswith(_ON))}
-    return {**{name: texts for name, texts in values.items() if name not in own}, "config-only": ("true",)}
+    local_fields = {
+        "gateway",
+        "ip-range",
+        *(flag.name for flag in _EXTRA),
+        *(name for name in values if name.startswith(_NODE_PREFIX)),
+    }
+    return {**{name: texts for name, texts in values.items() if name not in local_fields}, "config-only": ("true",)}
 
 
 def _node_verdict(field: str, view: FormView) -> Line | None:
     row = next(one for one in _rows(view) if one.field == field)
-    if row.share is None or row.wrong is not None:
+    if row.share is None or row.problem is not None:
         return None
-    return quiet(row.share.why_not) if row.share.why_not else good(f"{row.share.parent} {row.share.range}")
+    return quiet(row.share.skip_reason) if row.share.skip_reason else good(f"{row.share.parent} {row.share.range}")
 
 
-def _else(name: str, value: Callable[[FormView], object]) -> Callable[[FormView], Line | None]:
+def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[FormView], Line | None]:
     """Shows what is taken while a field is empty."""
 
     def verdict(view: FormView) -> Line | None:
-        found = None if view.list(name) else value(view)
-        return quiet(f"else {found}") if found is not None else None
+        default = None if view.list(name) else value(view)
+        return quiet(f"else {default}") if default is not None else None
 
     return verdict
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
     """The plan as it stands."""
-    made = _build(view, view.request) if view.request is not None else ()
+    change = _build(view, view.request) if view.request is not None else ()
     rows: list[Line] = [heading("Plan", quiet("nothing has been done yet"), cells)]
-    if not isinstance(made, Together):
+    if not isinstance(change, Together):
         return [*rows, *wrapped("It is shown here once the fields say enough.", cells)]
-    for text in made.story.main:
+    for text in change.summary.main:
         rows += wrapped(text, cells)
-    rows += [BLANK, doubt("Know first")]
-    for text in made.story.know:
+    rows += [BLANK, caution("Know first")]
+    for text in change.summary.cautions:
         rows += [*wrapped(text, cells, indent=2), BLANK]
     return rows
 
@@ -199,23 +219,30 @@ _FIELDS = {
     **{name: create.FIELDS[name] for name in ("NETWORK", "aux-address", "label")},
     "opt": FieldSpec("Other options", "Such as macvlan_mode=bridge or ipvlan_mode=l2."),
     "kind": FieldSpec("Kind", "ipvlan where a switch or hypervisor drops MAC addresses that it does not know."),
-    "vlan": FieldSpec("VLAN", "Docker adds it to the interface: eth0.130.", verdict=_else("vlan", lambda _: "none")),
-    "subnet": FieldSpec(about="That of the LAN.", verdict=_else("subnet", _subnet)),
+    "vlan": FieldSpec(
+        "VLAN", "Docker adds it to the interface: eth0.130.", verdict=_default_hint("vlan", lambda _: "none")
+    ),
+    "subnet": FieldSpec(about="That of the LAN.", verdict=_default_hint("subnet", _subnet)),
     "gateway": FieldSpec(
         about="The router of the LAN.",
-        verdict=_else("gateway", lambda view: subnet[1] if (subnet := _subnet(view)) is not None else None),
+        verdict=_default_hint("gateway", lambda view: subnet[1] if (subnet := _subnet(view)) is not None else None),
     ),
     "ip-range": FieldSpec(
-        "For Docker", "Divided among the nodes. Nobody else may use these.", verdict=_else("ip-range", _pool)
+        "For Docker", "Divided among the nodes. Nobody else may use these.", verdict=_default_hint("ip-range", _pool)
     ),
 }
 
 
 def _for_cluster(spec: FormSpec, snapshot: Snapshot) -> FormSpec:
     names = sorted({node.name for node in snapshot.nodes.values()})
-    flags = tuple(Flag(f"{_ON}{name}", types.STRING, f"Interface and range on {name}", Section.BASIC) for name in names)
-    about = f"An interface, a range or both: eth0 10.30.130.16/28. {_OUT} leaves the node out."
-    fields = {f"{_ON}{name}": FieldSpec(name, about, verdict=partial(_node_verdict, f"{_ON}{name}")) for name in names}
+    flags = tuple(
+        Flag(f"{_NODE_PREFIX}{name}", types.STRING, f"Interface and range on {name}", Section.BASIC) for name in names
+    )
+    about = f"An interface, a range or both: eth0 10.30.130.16/28. {_EXCLUDE} leaves the node out."
+    fields = {
+        f"{_NODE_PREFIX}{name}": FieldSpec(name, about, verdict=partial(_node_verdict, f"{_NODE_PREFIX}{name}"))
+        for name in names
+    }
     return replace(
         spec,
         essentials=(*spec.essentials, *fields),

@@ -9,25 +9,25 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.api import Cluster
+from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.flags import OptionSet
-from backends.change.cli.surroundings import Surroundings
 from backends.change.names import find_service
+from backends.change.plan_summary import Effect
 from backends.change.request import Request
-from backends.change.service.changes import FieldChange, changes, restarts, words
-from backends.change.service.compile import edited
-from backends.change.service.edit import FIXED, SENDING, as_create, network_names, unexpressed, update_of
+from backends.change.service.changes import FieldChange, changes, path_label, strongest_effect
+from backends.change.service.compile import updated_spec
+from backends.change.service.edit import FIXED, SENDING, as_create, network_names, unreproduced_fields, update_of
 from backends.change.service.flags import UPDATE
-from backends.change.service.plan import tasks_of
+from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceCreate, ServiceUpdate
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import query, segment
-from backends.change.story import Effect
-from backends.errors import BackendError, BadAnswer
+from backends.errors import BackendError, BadResponse
 from backends.model import Key, Service, Snapshot
 from backends.redaction import redacted_value
 from backends.state.wording import listing, plural
-from tui.details.phrases import pace
+from tui.details.spec_text import format_update_config
 from tui.forms.lines import heading, pair, quiet, wrapped
 from tui.forms.service import create, facts
 from tui.forms.spec import Editing, ExtraFields, FieldSpec, FormView, Gathered, Original
@@ -40,7 +40,7 @@ from tui.text.span import Line, line
 #: Width of an image in the list of changes.
 _IMAGE = 28
 #: Changes listed at most.
-_MOST = 9
+_MAX_CHANGES = 9
 _TIMES = {"Delay", "Monitor", "Interval", "Timeout", "StartPeriod", "StopGracePeriod", "Window", "StartInterval"}
 _EFFECTS = {
     Effect.RESTARTS: "restarts its tasks",
@@ -65,46 +65,48 @@ async def _read(cluster: Cluster, scope: tuple[Key, ...]) -> StoredService:
     if not scope:
         raise BackendError("There is no service under the cursor.")
     key = scope[-1]
-    found = as_object(await cluster.engine.call("GET", f"/services/{segment(key.id)}{query(insertDefaults='false')}"))
-    spec = found.get("Spec")
+    inspected = as_object(
+        await cluster.engine.call("GET", f"/services/{segment(key.id)}{query(insertDefaults='false')}")
+    )
+    spec = inspected.get("Spec")
     if not isinstance(spec, dict):
-        raise BadAnswer("The engine's answer holds no service.")
+        raise BadResponse("The engine's answer holds no service.")
     names = network_names(cluster.snapshot)
-    version = int(nested(found, "Version", "Index") or 0)
-    return StoredService(str(found.get("ID", key.id)), str(spec.get("Name", "")), version, spec, names)
+    version = int(nested(inspected, "Version", "Index") or 0)
+    return StoredService(str(inspected.get("ID", key.id)), str(spec.get("Name", "")), version, spec, names)
 
 
 def _stored(view: FormView) -> StoredService | None:
-    found = view.original.base if view.original is not None else None
-    return found if isinstance(found, StoredService) else None
+    base = view.original.base if view.original is not None else None
+    return base if isinstance(base, StoredService) else None
 
 
-def _update(view: FormView, wanted: Request) -> Request | tuple[FlagError, ...]:
+def _update(view: FormView, desired: Request) -> Request | tuple[FlagError, ...]:
     """Makes the ``service update`` from the stored spec to the fields' values."""
-    found = _stored(view)
-    if found is None or not isinstance(wanted, ServiceCreate):
+    stored = _stored(view)
+    if stored is None or not isinstance(desired, ServiceCreate):
         return (FlagError("The service is still being read."),)
-    made = update_of(found.name, found.spec, wanted, found.names)
-    if isinstance(made, ServiceUpdate) and "force" in view.values:
-        return ServiceUpdate(name=made.name, options=made.options.with_values(UPDATE, "force", ("true",)))
-    return made
+    update = update_of(stored.name, stored.spec, desired, stored.names)
+    if isinstance(update, ServiceUpdate) and "force" in view.values:
+        return ServiceUpdate(name=update.name, options=update.options.with_values(UPDATE, "force", ("true",)))
+    return update
 
 
-def specs(view: FormView, wanted: Request) -> tuple[Spec, Spec] | None:
+def specs(view: FormView, desired: Request) -> tuple[Spec, Spec] | None:
     """Returns (spec before, spec after), networks by ID where known; ``None`` while values cannot be read."""
-    found = _stored(view)
-    made = _update(view, wanted)
-    if found is None or not isinstance(made, ServiceUpdate):
+    stored = _stored(view)
+    update = _update(view, desired)
+    if stored is None or not isinstance(update, ServiceUpdate):
         return None
     try:
-        return found.spec, _applied(found, made.options, view.around, view.snapshot)
+        return stored.spec, _applied(stored, update.options, view.environment, view.snapshot)
     except (BadCommand, BadValue):
         return None
 
 
-def _applied(found: StoredService, options: OptionSet, around: Surroundings, snapshot: Snapshot) -> Spec:
+def _applied(stored: StoredService, options: OptionSet, environment: CommandEnvironment, snapshot: Snapshot) -> Spec:
     """Returns the spec after flags of ``service update``. Raises ``BadCommand`` and ``BadValue``."""
-    build = edited(found.spec, options, around)
+    build = updated_spec(stored.spec, options, environment)
     spec = build.spec
     ids = {network.name: network.id for network in snapshot.networks.values()}
     if build.networks or build.networks_removed:
@@ -125,30 +127,30 @@ def changed(view: FormView) -> tuple[FieldChange, ...]:
     """Returns the changed values with their effect on tasks."""
 
     def make() -> tuple[FieldChange, ...]:
-        found = specs(view, view.request) if view.request is not None else None
-        return changes(*found) if found is not None else ()
+        pair_of_specs = specs(view, view.request) if view.request is not None else None
+        return changes(*pair_of_specs) if pair_of_specs is not None else ()
 
-    found: tuple[FieldChange, ...] = view.once("changes", make)
-    return found
+    result: tuple[FieldChange, ...] = view.once("changes", make)
+    return result
 
 
 def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
     """Returns the field values after a pasted ``service update``, or why it does not apply."""
-    found = _stored(view)
-    if found is None:
+    stored = _stored(view)
+    if stored is None:
         return "The service is still being read."
     if not isinstance(request, ServiceUpdate):
         return "This is not a docker service update."
     try:
-        spec = _applied(found, request.options, view.around, view.snapshot)
+        spec = _applied(stored, request.options, view.environment, view.snapshot)
     except BadCommand as refused:
-        return refused.errors[0].sentence
+        return refused.errors[0].message
     except BadValue as error:
         return str(error)
-    wanted = as_create(spec, found.names)
+    desired = as_create(spec, stored.names)
     if "image" in request.options:
-        wanted = ServiceCreate(image=request.options.text("image"), command=wanted.command, options=wanted.options)
-    values: dict[str, Any] = values_of(create.SPEC, wanted)
+        desired = ServiceCreate(image=request.options.text("image"), command=desired.command, options=desired.options)
+    values: dict[str, Any] = values_of(create.SPEC, desired)
     for name in ("force", *SENDING):
         if name in request.options:
             values[name] = request.options.values(name)
@@ -157,18 +159,18 @@ def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
 
 def side(view: FormView, cells: int) -> list[Line]:
     """Shows the right column: changes and restarts; before any change, that of a new service."""
-    found = changed(view)
-    if not found:
+    diffs = changed(view)
+    if not diffs:
         return [heading("Changes", quiet("nothing yet"), cells), (), *facts.side(view, cells)]
     names = {id: network.name for id, network in view.snapshot.networks.items()}
-    rows: list[Line] = [heading("Changes", quiet(plural(len(found), "value")), cells)]
-    for change in found[:_MOST]:
-        rows += _difference(change, _what(change, names), cells)
-    if len(found) > _MOST:
-        rows.append(quiet(f"and {len(found) - _MOST} more"))
-    rows += [(), *_restarts(view, found, names, cells), (), *_how(view, found, cells)]
+    rows: list[Line] = [heading("Changes", quiet(plural(len(diffs), "value")), cells)]
+    for change in diffs[:_MAX_CHANGES]:
+        rows += _difference(change, _change_label(change, names), cells)
+    if len(diffs) > _MAX_CHANGES:
+        rows.append(quiet(f"and {len(diffs) - _MAX_CHANGES} more"))
+    rows += [(), *_restarts(view, diffs, names, cells), (), *_rollout(view, diffs, cells)]
     rows += [(), heading("Undo", (), cells)]
-    rows.append(line((view.moment.hint("^l"), "strong bold"), (" in Services rolls the update back", "muted")))
+    rows.append(line((view.ctx.hint("^l"), "strong bold"), (" in Services rolls the update back", "muted")))
     return rows
 
 
@@ -216,18 +218,18 @@ def _pair(values: tuple[Any, Any], show: Callable[[Any], str]) -> tuple[str, str
     return first, second
 
 
-def _what(change: FieldChange, names: dict[str, str]) -> str:
+def _change_label(change: FieldChange, names: dict[str, str]) -> str:
     """Writes ``secret db_password``, not ``secret db_password db_password``."""
-    noun, _, rest = change.what(names).partition(" ")
+    noun, _, rest = change.label(names).partition(" ")
     first, _, second = rest.partition(" ")
-    return f"{noun} {first}" if second == first else change.what(names)
+    return f"{noun} {first}" if second == first else change.label(names)
 
 
-def _restarts(view: FormView, found: Sequence[FieldChange], names: dict[str, str], cells: int) -> list[Line]:
-    strongest = restarts(found)
+def _restarts(view: FormView, diffs: Sequence[FieldChange], names: dict[str, str], cells: int) -> list[Line]:
+    strongest = strongest_effect(diffs)
     right = {Effect.RESTARTS: plural(_tasks(view), "task"), Effect.MOVES: "some tasks"}.get(strongest, "no task")
     rows: list[Line] = [heading("Restarts", quiet(right), cells)]
-    for change in found[:_MOST]:
+    for change in diffs[:_MAX_CHANGES]:
         effect = change.effect
         if effect is Effect.MOVES and strongest is Effect.RESTARTS:
             effect = Effect.RESTARTS
@@ -235,30 +237,32 @@ def _restarts(view: FormView, found: Sequence[FieldChange], names: dict[str, str
         if change.path == ("Mode", "Replicated", "Replicas") and isinstance(change.after, int):
             more = change.after - (change.before if isinstance(change.before, int) else 0)
             text = f"{'starts' if more > 0 else 'stops'} {plural(abs(more), 'task')}"
-        rows.append(pair(_what(change, names), ((text, "bold" if effect is Effect.RESTARTS else "muted"),), cells, 14))
+        rows.append(
+            pair(_change_label(change, names), ((text, "bold" if effect is Effect.RESTARTS else "muted"),), cells, 14)
+        )
     return rows
 
 
 def _tasks(view: FormView) -> int:
-    found = _stored(view)
-    known = view.snapshot.services.get(found.id) if found is not None else None
-    return tasks_of(known, view.snapshot) if known is not None else 0
+    stored = _stored(view)
+    service = view.snapshot.services.get(stored.id) if stored is not None else None
+    return task_count(service, view.snapshot) if service is not None else 0
 
 
-def _how(view: FormView, found: Sequence[FieldChange], cells: int) -> list[Line]:
+def _rollout(view: FormView, diffs: Sequence[FieldChange], cells: int) -> list[Line]:
     """Shows the update policy in words."""
-    if restarts(found) is not Effect.RESTARTS:
+    if strongest_effect(diffs) is not Effect.RESTARTS:
         return []
     after = facts.service(view)
     rows: list[Line] = [heading("Rollout", (), cells)]
-    text = (pace(after.update_config) if after is not None else "") or "1 at a time, pause on failure"
+    text = (format_update_config(after.update_config) if after is not None else "") or "1 at a time, pause on failure"
     rows += wrapped(text, cells, "")
     if after is not None:
-        rows += wrapped(_meanwhile(after, _tasks(view)), cells)
+        rows += wrapped(_availability_note(after, _tasks(view)), cells)
     return rows
 
 
-def _meanwhile(after: Service, tasks: int) -> str:
+def _availability_note(after: Service, tasks: int) -> str:
     config = after.update_config
     at_once = (config.parallelism if config is not None else 1) or tasks
     if config is not None and config.order == "start-first":
@@ -271,12 +275,12 @@ def _meanwhile(after: Service, tasks: int) -> str:
     return f"stop first: {left} of {tasks} serve while {'one is' if at_once == 1 else f'{at_once} are'} replaced"
 
 
-def price(view: FormView) -> Line | None:
+def impact(view: FormView) -> Line | None:
     """Shows the number of restarting tasks, beside the button."""
-    found = changed(view)
-    if not found:
+    diffs = changed(view)
+    if not diffs:
         return None
-    strongest = restarts(found)
+    strongest = strongest_effect(diffs)
     if strongest is Effect.RESTARTS:
         count = _tasks(view)
         after = facts.service(view)
@@ -286,7 +290,7 @@ def price(view: FormView) -> Line | None:
         return line((text, "warn"), (f", {order}" if count > 1 else "", "muted"))
     if strongest is Effect.MOVES:
         return line((f"{sym('look')} tasks on unsuitable nodes move", "warn"))
-    send = view.moment.keys.get("form.send", "^s")
+    send = view.ctx.keys.get("form.send", "^s")
     return line(("no task restarts", "muted"), (f"   {send}", "strong bold"), (" updates it", "muted"))
 
 
@@ -294,36 +298,36 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     return Gathered(original=original_of(await _read(cluster, scope)))
 
 
-def original_of(found: StoredService) -> Original:
+def original_of(stored: StoredService) -> Original:
     """Makes the beginning of an edit."""
-    values = values_of(create.SPEC, as_create(found.spec, found.names))
+    values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     note = (
         "Everything that you do not change stays as it is, including settings without a field here.\n"
         "Name and mode cannot be changed; D duplicates the service."
     )
-    return Original(found.name, values, found, found.version, note, found.spec)
+    return Original(stored.name, values, stored, stored.version, note, stored.spec)
 
 
 def _rebase(view: FormView, spec: Any, version: int) -> Original:
-    found = _stored(view)
-    id, name = (found.id, found.name) if found is not None else ("", "")
+    stored = _stored(view)
+    id, name = (stored.id, stored.name) if stored is not None else ("", "")
     now = StoredService(id, str(spec.get("Name", name)), version, spec, network_names(view.snapshot))
     return original_of(now)
 
 
 async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    found = await _read(cluster, scope)
-    values = values_of(create.SPEC, as_create(found.spec, found.names))
+    stored = await _read(cluster, scope)
+    values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     values.pop("name", None)
-    lost = sorted({words(path) for path in unexpressed(found.spec, found.names)})
+    lost = sorted({path_label(path) for path in unreproduced_fields(stored.spec, stored.names)})
     note = f"Not copied, for lack of a docker flag: {listing(lost, 8)}." if lost else ""
     return Gathered(values=values, note=note)
 
 
 def key_of(request: Request, snapshot: Snapshot) -> Key | None:
     """Finds the service that a line names."""
-    found = find_service(snapshot, request.name) if isinstance(request, ServiceUpdate) else None
-    return found.key if found is not None else None
+    service = find_service(snapshot, request.name) if isinstance(request, ServiceUpdate) else None
+    return service.key if service is not None else None
 
 
 def _fields() -> dict[str, FieldSpec]:
@@ -342,6 +346,6 @@ SPEC = replace(
     hidden=_HIDDEN,
     side=side,
     gather=_gather,
-    edit=Editing(build=_update, specs=specs, price=price, fill=values_after, key_of=key_of, rebase=_rebase),
+    edit=Editing(build=_update, specs=specs, impact=impact, fill=values_after, key_of=key_of, rebase=_rebase),
 )
 DUPLICATE = replace(create.SPEC, id="service-duplicate", title="duplicate", gather=_gather_copy, first="name")

@@ -20,13 +20,13 @@ from backends.state.placement import Placement, placement
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
 from tui.forms.lines import good, heading, pair, quiet
-from tui.forms.spec import FormView, Offer
+from tui.forms.spec import FieldOffer, FormView
 from tui.look.symbols import sym
 from tui.text.ago import number, size
 from tui.text.span import Line, line
 
 
-def own_id(view: FormView) -> str:
+def edited_id(view: FormView) -> str:
     """Returns the ID of the edited service; empty in a new one."""
     return str(getattr(view.original.base, "id", "")) if view.original is not None else ""
 
@@ -39,43 +39,43 @@ def candidate(view: FormView) -> CheckedService | None:
         if not isinstance(request, ServiceCreate):
             return None
         try:
-            build = new_spec(request, view.around)
+            build = new_spec(request, view.environment)
         except (BadCommand, BadValue):
             return None
         if build.networks:
             build.task["Networks"] = build.networks
-        return subject(build.spec, own_id(view))
+        return subject(build.spec, edited_id(view))
 
-    found: CheckedService | None = view.once("service", make)
-    return found
+    checked: CheckedService | None = view.once("service", make)
+    return checked
 
 
-def places(view: FormView) -> Placement | None:
+def placement_of(view: FormView) -> Placement | None:
     """Finds the nodes that the service can run on."""
 
     def make() -> Placement | None:
-        found = candidate(view)
-        return placement(found.service, view.snapshot) if found is not None and view.snapshot.nodes else None
+        checked = candidate(view)
+        return placement(checked.service, view.snapshot) if checked is not None and view.snapshot.nodes else None
 
-    found: Placement | None = view.once("places", make)
-    return found
+    result: Placement | None = view.once("places", make)
+    return result
 
 
 def service(view: FormView) -> Service | None:
     """Makes the service of the present values in the domain model."""
-    found = candidate(view)
-    return found.service if found is not None else None
+    checked = candidate(view)
+    return checked.service if checked is not None else None
 
 
 def image_verdict(view: FormView) -> Line | None:
     """Shows the number of nodes that have the image."""
     if not view.is_valid("IMAGE"):
         return None
-    have, asked = holders(view)
+    have, checked = nodes_with_image(view)
     nodes = view.snapshot.nodes
     if not have:
         return quiet("will be pulled")
-    if len(asked) >= len(nodes):
+    if len(checked) >= len(nodes):
         return good(f"on {len(have)} of {plural(len(nodes), 'node')}")
     names = [nodes[id].name for id in have if id in nodes]
     return good(f"on {names[0] if len(names) == 1 else plural(len(names), 'node')}" if names else "here")
@@ -85,8 +85,8 @@ def image_below(view: FormView) -> Line | None:
     """Shows the nodes that have to pull the image."""
     if not view.is_valid("IMAGE"):
         return None
-    have, asked = holders(view)
-    others = len(view.snapshot.nodes) - len(asked)
+    have, checked = nodes_with_image(view)
+    others = len(view.snapshot.nodes) - len(checked)
     if others > 0:
         return quiet(f"{plural(others, 'other node was', 'other nodes were')} not asked; nodes without it pull it")
     if have and len(have) < len(view.snapshot.nodes):
@@ -94,17 +94,17 @@ def image_below(view: FormView) -> Line | None:
     return None
 
 
-def holders(view: FormView) -> tuple[set[str], set[str]]:
+def nodes_with_image(view: FormView) -> tuple[set[str], set[str]]:
     """Returns (nodes with the image, nodes whose images are known)."""
-    wanted = _full(view.text("IMAGE"))
+    reference = _full(view.text("IMAGE"))
     have: set[str] = set()
-    asked: set[str] = set()
+    checked: set[str] = set()
     for image in view.snapshot.images.values():
         node = image.node_id or view.snapshot.node_id
-        asked.add(node)
-        if any(_full(tag) == wanted for tag in (*image.tags, *image.digests)):
+        checked.add(node)
+        if any(_full(tag) == reference for tag in (*image.tags, *image.digests)):
             have.add(node)
-    return have, asked
+    return have, checked
 
 
 def _full(reference: str) -> str:
@@ -116,7 +116,7 @@ def _full(reference: str) -> str:
     return name
 
 
-def image_offer(view: FormView) -> Offer | None:
+def image_offer(view: FormView) -> FieldOffer | None:
     """Offers the reference in lower case."""
     text = view.text("IMAGE").strip()
     lower = text.lower()
@@ -126,7 +126,7 @@ def image_offer(view: FormView) -> Offer | None:
         and reference_error(text.partition("@")[0])
         and not reference_error(lower.partition("@")[0])
     ):
-        return Offer(lower, (lower,))
+        return FieldOffer(lower, (lower,))
     return None
 
 
@@ -137,44 +137,44 @@ def name_verdict(view: FormView) -> Line | None:
     return good("free") if view.is_valid("name") else None
 
 
-def name_offer(view: FormView) -> Offer | None:
+def name_offer(view: FormView) -> FieldOffer | None:
     """Offers the next free name."""
     text = view.text("name")
     taken = {one.name for one in view.snapshot.services.values()}
     if text not in taken:
         return None
     stem = text.rstrip("0123456789") or text
-    begin = int(text[len(stem) :][:6] or 1) + 1
-    free = next(f"{stem}{n}" for n in range(begin, begin + len(taken) + 1) if f"{stem}{n}" not in taken)
-    return Offer(free, (free,))
+    start = int(text[len(stem) :][:6] or 1) + 1
+    free = next(f"{stem}{n}" for n in range(start, start + len(taken) + 1) if f"{stem}{n}" not in taken)
+    return FieldOffer(free, (free,))
 
 
 def replicas_verdict(view: FormView) -> Line | None:
     """Shows the number of nodes for the replicas."""
-    found, where = service(view), places(view)
-    if found is None or where is None:
+    svc, where = service(view), placement_of(view)
+    if svc is None or where is None:
         return None
     fitting = len(where.fitting)
-    if found.mode.is_global:
+    if svc.mode.is_global:
         return quiet(f"one on each of {plural(fitting, 'node')}")
     if not fitting:
         return ((f"{sym('look')} no node can run it", "warn"),)
-    wanted = found.replicas if found.replicas is not None else 1
-    if found.max_per_node and wanted > fitting * found.max_per_node:
-        return ((f"{sym('look')} room for {fitting * found.max_per_node}", "warn"),)
-    return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{wanted} if empty")
+    desired = svc.replicas if svc.replicas is not None else 1
+    if svc.max_per_node and desired > fitting * svc.max_per_node:
+        return ((f"{sym('look')} room for {fitting * svc.max_per_node}", "warn"),)
+    return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{desired} if empty")
 
 
 def network_verdict(view: FormView) -> Line | None:
     """Shows the network's driver and subnets, or the number of networks."""
-    found = service(view)
-    if found is None or not view.is_valid("network"):
+    svc = service(view)
+    if svc is None or not view.is_valid("network"):
         return None
-    networks = relations(view.snapshot).networks_of(found)
-    if len(networks) == 1 and len(found.networks) == 1:
+    networks = relations(view.snapshot).networks_of(svc)
+    if len(networks) == 1 and len(svc.networks) == 1:
         return good(f"{networks[0].driver} {', '.join(networks[0].subnets)}".strip())
-    of = sum(1 for n in view.snapshot.networks.values() if n.is_swarm and not n.ingress)
-    return quiet(f"{len(found.networks)} of {of}")
+    total = sum(1 for n in view.snapshot.networks.values() if n.is_swarm and not n.ingress)
+    return quiet(f"{len(svc.networks)} of {total}")
 
 
 def publish_verdict(view: FormView) -> Line | None:
@@ -187,9 +187,9 @@ def publish_verdict(view: FormView) -> Line | None:
     text = f"{' and '.join(modes)}, {' and '.join(protocols)}"
     if view.original is not None and view.list("publish") == tuple(view.original.values.get("publish", ())):
         return quiet(text)
-    wrong = any(f.severity >= Severity.WARNING for f in view.errors("publish"))
+    has_problem = any(f.severity >= Severity.WARNING for f in view.errors("publish"))
     free = [str(port["PublishedPort"]) for port in ports if port.get("PublishedPort")]
-    if not wrong and free and len(ports) == 1:
+    if not has_problem and free and len(ports) == 1:
         return good(f"{free[0]} is free, {text}")
     return quiet(text)
 
@@ -201,12 +201,12 @@ def _ports(text: str) -> list[dict[str, Any]]:
         return []
 
 
-def publish_offer(view: FormView) -> Offer | None:
+def publish_offer(view: FormView) -> FieldOffer | None:
     """Offers the next free port in place of the first taken one."""
-    own = own_id(view)
-    others = [p for p in relations(view.snapshot).ports if not own or p.service_id != own]
+    service_id = edited_id(view)
+    others = [p for p in relations(view.snapshot).ports if not service_id or p.service_id != service_id]
     texts = list(view.list("publish"))
-    mine = {port.get("PublishedPort") for text in texts for port in _ports(text)}
+    requested = {port.get("PublishedPort") for text in texts for port in _ports(text)}
     for at, text in enumerate(texts):
         ports = _ports(text)
         if len(ports) != 1 or not ports[0].get("PublishedPort"):
@@ -216,11 +216,11 @@ def publish_offer(view: FormView) -> Offer | None:
         if not any((p.port, p.protocol) == (published, protocol) for p in others):
             continue
         free = next_free_port(published, protocol, others)
-        while free and free in mine:
+        while free and free in requested:
             free = next_free_port(free + 1, protocol, others)
         if free:
             texts[at] = show_port({**port, "PublishedPort": free})
-            return Offer(str(free), tuple(texts))
+            return FieldOffer(str(free), tuple(texts))
     return None
 
 
@@ -272,18 +272,18 @@ def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
 
     def verdict(view: FormView) -> Line | None:
         try:
-            wanted = parse_size(view.text(name)) if view.list(name) else 0
+            amount = parse_size(view.text(name)) if view.list(name) else 0
         except BadValue:
             return None
-        where = places(view)
-        if not wanted or where is None:
+        where = placement_of(view)
+        if not amount or where is None:
             return None
         nodes = where.fitting or tuple(view.snapshot.nodes.values())
-        fitting = sum(1 for node in nodes if node.memory >= wanted)
+        fitting = sum(1 for node in nodes if node.memory >= amount)
         if not fitting:
-            most = max((node.memory for node in nodes), default=0)
-            return ((f"{sym('look')} largest node has {size(most)}", "warn"),)
-        return good(f"{size(wanted)} fits on {fitting} of {len(nodes)}")
+            largest = max((node.memory for node in nodes), default=0)
+            return ((f"{sym('look')} largest node has {size(largest)}", "warn"),)
+        return good(f"{size(amount)} fits on {fitting} of {len(nodes)}")
 
     return verdict
 
@@ -296,22 +296,22 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
 def _references(view: FormView, name: str, kind: Kind) -> Iterator[Diagnostic]:
     if kind not in view.snapshot.listed:
         return
-    things = view.snapshot.secrets if kind is Kind.SECRET else view.snapshot.configs
-    known = sorted(thing.name for thing in things.values())
+    objects = view.snapshot.secrets if kind is Kind.SECRET else view.snapshot.configs
+    names = sorted(thing.name for thing in objects.values())
     for text in view.list(name):
         try:
-            wanted = SECRET.parse(text)["SecretName"] if name == "secret" else CONFIG.parse(text)["ConfigName"]
+            referenced = SECRET.parse(text)["SecretName"] if name == "secret" else CONFIG.parse(text)["ConfigName"]
         except BadValue:
             continue
-        if wanted and wanted not in known:
-            instead = listing(known, 5) if known else f"there are none; create one with docker {name} create"
-            yield Diagnostic(f"{name} {wanted} not found", name, Severity.ERROR, instead)
+        if referenced and referenced not in names:
+            instead = listing(names, 5) if names else f"there are none; create one with docker {name} create"
+            yield Diagnostic(f"{name} {referenced} not found", name, Severity.ERROR, instead)
 
 
 def side(view: FormView, cells: int) -> list[Line]:
     """Shows the right column: nodes, addresses, reachable services."""
     rows: list[Line] = []
-    where = places(view)
+    where = placement_of(view)
     if where is not None:
         count = len(where.fitting)
         none: Line = ((f"{sym('look')} none of {len(where.nodes)}", "warn"),)
@@ -329,44 +329,44 @@ def side(view: FormView, cells: int) -> list[Line]:
             rows.append(quiet(f"and {len(verdicts) - 10} more"))
         if not count and where.summary:
             rows.append(((where.summary, "warn"),))
-    found = service(view)
-    if found is None:
+    svc = service(view)
+    if svc is None:
         return rows or [quiet("Placement and networks appear here once there is an image.")]
-    rows += _addresses(view, found, cells)
-    reached = relations(view.snapshot).reaches(found)
+    rows += _addresses(view, svc, cells)
+    reached = relations(view.snapshot).reaches(svc)
     rows += [(), heading("Can reach", (), cells)]
     by_network: dict[str, list[str]] = {}
-    for one in reached:
-        for network in one.networks:
-            by_network.setdefault(network.name, []).append(one.service.name)
+    for peer in reached:
+        for network in peer.networks:
+            by_network.setdefault(network.name, []).append(peer.service.name)
     for name, others in by_network.items():
         rows.append(line((listing(others, 4), ""), (f"   on {name}", "muted")))
     if not by_network:
-        rows.append(quiet("no service" if found.networks else "no service: it is on no network"))
+        rows.append(quiet("no service" if svc.networks else "no service: it is on no network"))
     return rows
 
 
 def _runs(view: FormView, node_id: str) -> str:
     running = sum(1 for task in relations(view.snapshot).tasks_on(node_id) if task.state == "running")
-    have, asked = holders(view)
-    image = "has the image" if node_id in have else "pulls the image" if node_id in asked else ""
+    have, checked = nodes_with_image(view)
+    image = "has the image" if node_id in have else "pulls the image" if node_id in checked else ""
     runs = f"runs {running}" if Kind.TASK in view.snapshot.listed else ""
     return "; ".join(filter(None, (runs, image))) or "fits"
 
 
-def _addresses(view: FormView, found: Service, cells: int) -> list[Line]:
+def _addresses(view: FormView, svc: Service, cells: int) -> list[Line]:
     index = relations(view.snapshot)
-    networks: list[Network] = [n for n in index.networks_of(found) if n.driver == "overlay" and not n.ingress]
-    if any(port.mode == "ingress" for port in found.ports):
+    networks: list[Network] = [n for n in index.networks_of(svc) if n.driver == "overlay" and not n.ingress]
+    if any(port.mode == "ingress" for port in svc.ports):
         networks += [n for n in view.snapshot.networks.values() if n.ingress]
     if not networks:
         return []
-    count = found.replicas if found.replicas is not None else len(view.snapshot.nodes)
+    count = svc.replicas if svc.replicas is not None else len(view.snapshot.nodes)
     rows: list[Line] = [(), heading("Addresses needed", (), cells)]
     for network in networks:
         use = index.addresses(network)
-        takes = count + (1 if found.endpoint_mode != "dnsrr" else 0)
+        needed = count + (1 if svc.endpoint_mode != "dnsrr" else 0)
         free = f", {number(use.free)} free" if use.free is not None else ""
-        style = "warn" if use.free is not None and takes > use.free else "muted"
-        rows.append(pair(network.name, ((f"{takes}{free}", style),), cells))
+        style = "warn" if use.free is not None and needed > use.free else "muted"
+        rows.append(pair(network.name, ((f"{needed}{free}", style),), cells))
     return rows

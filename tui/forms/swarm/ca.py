@@ -9,9 +9,9 @@ from backends.change.run.outcome import Outcome
 from backends.change.swarm.requests import SwarmCa
 from backends.change.verbs import verb_for
 from backends.state.wording import plural
-from tui.forms.lines import doubt, heading, quiet, wrapped
+from tui.forms.lines import caution, heading, quiet, wrapped
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Values
-from tui.places import Place
+from tui.locations import Location
 from tui.text.ago import duration
 from tui.text.span import BLANK, Line
 
@@ -30,15 +30,15 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
         out += wrapped(text, cells)
     down = [node.name for node in nodes.values() if node.state != "ready"]
     if down:
-        out += [BLANK, doubt(f"{plural(len(down), 'node')} down: {', '.join(sorted(down)[:3])}")]
+        out += [BLANK, caution(f"{plural(len(down), 'node')} down: {', '.join(sorted(down)[:3])}")]
     if swarm is not None and swarm.ca_expires is not None:
-        left = swarm.ca_expires - view.moment.now
+        left = swarm.ca_expires - view.ctx.now
         out += [
             BLANK,
             quiet(f"the current root expires in {duration(left)}" if left > 0 else "the current root has expired"),
         ]
     if swarm is not None and swarm.root_rotation:
-        out += [BLANK, doubt("a rotation is in progress")]
+        out += [BLANK, caution("a rotation is in progress")]
     return out
 
 
@@ -47,8 +47,8 @@ def _rotate(values: Values) -> Values:
     return {**values, "rotate": ("true",)}
 
 
-def _done(view: FormView, outcome: Outcome) -> Place:
-    return Place("tokens")
+def _done(view: FormView, outcome: Outcome) -> Location:
+    return Location("tokens")
 
 
 SPEC = FormSpec(

@@ -11,15 +11,15 @@ from backends.change.network import subnets
 from backends.joining.interfaces import Address
 from backends.joining.machine import MODULES, Facts
 from backends.state.wording import listing
-from tui.forms.lines import bad, doubt, good, heading, quiet, wrapped
-from tui.forms.spec import FormView, Offer
+from tui.forms.lines import bad, caution, good, heading, quiet, wrapped
+from tui.forms.spec import FieldOffer, FormView
 from tui.look.symbols import sym
 from tui.text.ago import number
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 
 #: Containers listed at most.
-_CONTAINERS = 6
+_MAX_CONTAINERS = 6
 _LIVE_RESTORE_OFF = 'take "live-restore" out of /etc/docker/daemon.json, then systemctl reload docker'
 #: Ranges in which a pool apart from the machine's networks is looked for, with its prefix length.
 POOLS = (("10.0.0.0/8", 12), ("172.16.0.0/12", 14), ("192.168.0.0/16", 18))
@@ -63,15 +63,17 @@ def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
     return tuple(
         Candidate(one.text, f"{one.interface}, /{one.prefix}, mtu {one.mtu or '?'}: {one.note}")
         for one in machine(view).addresses
-        if typed in one.text or typed in one.interface or typed == view.text(view.here)
+        if typed in one.text or typed in one.interface or typed == view.text(view.focused)
     )
 
 
 def listen_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Lists the wildcard address, then each single one."""
-    found = [Candidate("0.0.0.0:2377", "all addresses, the default")]
-    found += [Candidate(f"{_shown(one.text)}:2377", one.interface) for one in machine(view).addresses if not one.inner]
-    return tuple(one for one in found if one.text.startswith(typed))
+    options = [Candidate("0.0.0.0:2377", "all addresses, the default")]
+    options += [
+        Candidate(f"{_shown(one.text)}:2377", one.interface) for one in machine(view).addresses if not one.local_only
+    ]
+    return tuple(one for one in options if one.text.startswith(typed))
 
 
 def _shown(address: str) -> str:
@@ -83,31 +85,31 @@ def advertise_verdict(view: FormView) -> Line | None:
     if not view.text("advertise-addr"):
         if not machine(view).addresses:
             return quiet("unknown, type one")
-        several = len([one for one in machine(view).addresses if not one.inner and one.up]) > 1
-        return doubt("several, choose one") if several else quiet("the only one")
-    one = address_at(view, "advertise-addr")
-    if one is None:
+        several = len([one for one in machine(view).addresses if not one.local_only and one.up]) > 1
+        return caution("several, choose one") if several else quiet("the only one")
+    address = address_at(view, "advertise-addr")
+    if address is None:
         return quiet("not on this machine") if machine(view).addresses else None
-    if one.inner:
-        return bad(f"{one.interface}: this machine only")
-    return doubt(f"{one.interface}: small packets") if one.tunnel else good(one.interface)
+    if address.local_only:
+        return bad(f"{address.interface}: this machine only")
+    return caution(f"{address.interface}: small packets") if address.tunnel else good(address.interface)
 
 
 def advertise_below(view: FormView) -> Line | None:
     """Shows interface, subnet and MTU of the address."""
-    one = address_at(view, "advertise-addr")
-    if one is None:
+    address = address_at(view, "advertise-addr")
+    if address is None:
         missing = next(iter(machine(view).missing.values()), "")
         return quiet(f"interfaces unknown: {missing}") if missing and not machine(view).addresses else None
-    return quiet(f"{one.interface}, {one.subnet}, mtu {one.mtu or '?'}: {one.note}")
+    return quiet(f"{address.interface}, {address.subnet}, mtu {address.mtu or '?'}: {address.note}")
 
 
-def advertise_offer(view: FormView) -> Offer | None:
+def advertise_offer(view: FormView) -> FieldOffer | None:
     """Offers the best address."""
-    found = machine(view).addresses
-    if not found or found[0].text == _host(view.text("advertise-addr")):
+    addresses = machine(view).addresses
+    if not addresses or addresses[0].text == _host(view.text("advertise-addr")):
         return None
-    return Offer(found[0].text, (found[0].text,))
+    return FieldOffer(addresses[0].text, (addresses[0].text,))
 
 
 def listen_verdict(view: FormView) -> Line | None:
@@ -126,8 +128,8 @@ def data_verdict(view: FormView) -> Line | None:
     """Shows the interface of container traffic."""
     if not view.text("data-path-addr"):
         return quiet("the advertise address")
-    one = address_at(view, "data-path-addr")
-    return None if one is None else bad(one.interface) if one.inner else good(one.interface)
+    address = address_at(view, "data-path-addr")
+    return None if address is None else bad(address.interface) if address.local_only else good(address.interface)
 
 
 def port_verdict(view: FormView) -> Line | None:
@@ -149,31 +151,31 @@ def pools(view: FormView) -> tuple[str, ...]:
 
 def free_pools(view: FormView) -> tuple[str, ...]:
     """Pools that overlap none of the machine's networks."""
-    found: tuple[str, ...] = view.once("free-pools", lambda: _free(view))
-    return found
+    free: tuple[str, ...] = view.once("free-pools", lambda: _free(view))
+    return free
 
 
 def _free(view: FormView) -> tuple[str, ...]:
-    used = subnets.taken(view.snapshot, view.gathered.routes)
-    return tuple(text for base, size in POOLS for text in subnets.free(used, ((base, size),), 1))
+    used = subnets.used_subnets(view.snapshot, view.gathered.routes)
+    return tuple(text for base, size in POOLS for text in subnets.free_subnets(used, ((base, size),), 1))
 
 
 def overlapped(view: FormView) -> str:
     """Finds the first of the machine's networks that overlaps a pool, with its name; empty where none does."""
-    used = subnets.taken(view.snapshot, view.gathered.routes)
+    used = subnets.used_subnets(view.snapshot, view.gathered.routes)
     for text in pools(view):
         pool = subnets.read(text)
         for other in subnets.overlapping(pool, used) if pool is not None else ():
-            return f"{other.subnet}, {other.what}"
+            return f"{other.subnet}, {other.used_by}"
     return ""
 
 
 def pool_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Lists free pools and the default."""
-    found = [Candidate(text, "overlaps no network of this machine") for text in free_pools(view)]
-    if subnets.SWARM_POOL[0] not in {one.text for one in found}:
-        found.append(Candidate(subnets.SWARM_POOL[0], "the default"))
-    return tuple(one for one in found if one.text.startswith(typed))
+    options = [Candidate(text, "overlaps no network of this machine") for text in free_pools(view)]
+    if subnets.SWARM_POOL[0] not in {one.text for one in options}:
+        options.append(Candidate(subnets.SWARM_POOL[0], "the default"))
+    return tuple(one for one in options if one.text.startswith(typed))
 
 
 def pool_verdict(view: FormView) -> Line | None:
@@ -181,15 +183,15 @@ def pool_verdict(view: FormView) -> Line | None:
     if view.list("default-addr-pool") and not view.is_valid("default-addr-pool"):
         return None
     if overlapped(view):
-        return doubt(f"overlaps {overlapped(view).partition(',')[0]}")
+        return caution(f"overlaps {overlapped(view).partition(',')[0]}")
     which = subnets.SWARM_POOL[0] if not view.list("default-addr-pool") else ""
     return good(f"{which} by default" if which else "no overlap")
 
 
-def pool_offer(view: FormView) -> Offer | None:
+def pool_offer(view: FormView) -> FieldOffer | None:
     """Offers a free pool in place of an overlapping one."""
-    found = free_pools(view)
-    return Offer(found[0], (found[0],)) if overlapped(view) and found else None
+    free = free_pools(view)
+    return FieldOffer(free[0], (free[0],)) if overlapped(view) and free else None
 
 
 def size_verdict(view: FormView) -> Line | None:
@@ -203,14 +205,14 @@ def size_verdict(view: FormView) -> Line | None:
 
 def availability_verdict(view: FormView) -> Line | None:
     """Shows the effect of the choice."""
-    words = {"pause": "takes no new tasks", "drain": "runs no tasks"}
-    return quiet(words.get(view.text("availability"), "takes tasks"))
+    effects = {"pause": "takes no new tasks", "drain": "runs no tasks"}
+    return quiet(effects.get(view.text("availability"), "takes tasks"))
 
 
 def autolock_verdict(view: FormView) -> Line | None:
     """Shows the effect of the choice."""
     if view.text("autolock") == "true":
-        return doubt("store the key shown next")
+        return caution("store the key shown next")
     return quiet("no unlock key")
 
 
@@ -221,9 +223,9 @@ def checks(view: FormView) -> list[Diagnostic]:
 
 def _checks(view: FormView) -> Iterator[Diagnostic]:
     for name in ("advertise-addr", "data-path-addr"):
-        one = address_at(view, name)
-        if one is not None and one.inner:
-            yield warning(f"{one.interface} is internal to this machine: other nodes cannot reach it.", name)
+        address = address_at(view, name)
+        if address is not None and address.local_only:
+            yield warning(f"{address.interface} is internal to this machine: other nodes cannot reach it.", name)
     facts = machine(view).facts
     port = _port(view.text("listen-addr") or "0.0.0.0:2377")
     if facts is not None and facts.tcp is not None and port in facts.tcp:
@@ -238,9 +240,9 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
         *_pool(view, cells),
         *_changes(view, cells),
         BLANK,
-        *_then(cells),
+        *_next_steps(cells),
         BLANK,
-        *_already(view, cells),
+        *_existing_containers(view, cells),
     ]
 
 
@@ -252,14 +254,14 @@ def _machine(view: FormView, cells: int) -> list[Line]:
         if engine.live_restore:
             out += [bad("live-restore is on: swarm mode forbids it"), *wrapped(_LIVE_RESTORE_OFF, cells, indent=2)]
         if engine.rootless:
-            out.append(doubt("a rootless engine: overlay networks do not work"))
+            out.append(caution("a rootless engine: overlay networks do not work"))
     if facts is None:
         return [*out, quiet("? modules and ports unknown")]
     if facts.missing:
-        out += [cut_line(doubt(f"the kernel lacks {listing(facts.missing, 3)}"), cells)]
+        out += [cut_line(caution(f"the kernel lacks {listing(facts.missing, 3)}"), cells)]
     else:
         out.append(good(listing(MODULES, 3)))
-    busy = [f"{port}/{kind}" for kind, ports in (("tcp", facts.tcp), ("udp", facts.udp)) for port in _wanted(view, kind)
+    busy = [f"{port}/{kind}" for kind, ports in (("tcp", facts.tcp), ("udp", facts.udp)) for port in _required_ports(view, kind)
             if ports is not None and port in ports]  # fmt: skip
     if busy:
         out.append(bad(f"{listing(busy, 3)} in use"))
@@ -268,7 +270,7 @@ def _machine(view: FormView, cells: int) -> list[Line]:
     return out
 
 
-def _wanted(view: FormView, kind: str) -> tuple[int, ...]:
+def _required_ports(view: FormView, kind: str) -> tuple[int, ...]:
     if kind == "tcp":
         return (2377, 7946)
     text = view.text("data-path-port")
@@ -282,14 +284,14 @@ def _pool(view: FormView, cells: int) -> list[Line]:
         return []
     text = f"It contains {what}: an overlay network may take its addresses and cut this machine off."
     free = listing(free_pools(view), 3)
-    offer = view.moment.keys.get("form.offer", "^o")
+    offer = view.ctx.keys.get("form.offer", "^o")
     rows = wrapped(text, cells, indent=2)
     rows += wrapped(f"Free: {free}. {offer} at the field takes the first.", cells, indent=2) if free else []
-    return [doubt("address pool"), *rows, BLANK]
+    return [caution("address pool"), *rows, BLANK]
 
 
 def _changes(view: FormView, cells: int) -> list[Line]:
-    run = sum(1 for box in view.snapshot.containers.values() if box.state == "running")
+    run = sum(1 for container in view.snapshot.containers.values() if container.state == "running")
     texts = ["The networks ingress and docker_gwbridge are created."]
     if run:
         texts.append(f"{'The running container keeps' if run == 1 else f'The {run} running containers keep'} running.")
@@ -299,12 +301,12 @@ def _changes(view: FormView, cells: int) -> list[Line]:
     return [(("Effects", "strong bold"),), *(row for text in texts for row in wrapped(text, cells))]
 
 
-def _then(cells: int) -> list[Line]:
+def _next_steps(cells: int) -> list[Line]:
     return [
         (("Next", "strong bold"),),
         *(
-            cut_line(line((key, "strong bold"), (f" in {words}", "muted")), cells)
-            for key, words in (
+            cut_line(line((key, "strong bold"), (f" in {text}", "muted")), cells)
+            for key, text in (
                 ("n", "Nodes joins machines over SSH"),
                 ("n", "Networks creates an overlay network"),
                 ("n", "Services creates a service"),
@@ -313,19 +315,23 @@ def _then(cells: int) -> list[Line]:
     ]
 
 
-def _already(view: FormView, cells: int) -> list[Line]:
-    found = sorted(view.snapshot.containers.values(), key=lambda box: (box.state != "running", box.name))
-    if not found:
+def _existing_containers(view: FormView, cells: int) -> list[Line]:
+    containers = sorted(view.snapshot.containers.values(), key=lambda box: (box.state != "running", box.name))
+    if not containers:
         return []
     out: list[Line] = [heading("Containers here", quiet("plain engine"), cells)]
-    for box in found[:_CONTAINERS]:
-        up = box.state == "running"
+    for container in containers[:_MAX_CONTAINERS]:
+        up = container.state == "running"
         mark = (f"{sym('ok' if up else 'ended')} ", "ok" if up else "muted")
-        networks = listing([a.network for a in box.networks], 1) or box.network_mode
+        networks = listing([a.network for a in container.networks], 1) or container.network_mode
         row = line(
-            *fit(((box.name, ""),), max(10, cells - 26), cut="m"), " ", mark, box.state.ljust(10), (networks, "muted")
+            *fit(((container.name, ""),), max(10, cells - 26), cut="m"),
+            " ",
+            mark,
+            container.state.ljust(10),
+            (networks, "muted"),
         )
         out.append(cut_line(row, cells))
-    if len(found) > _CONTAINERS:
-        out.append(quiet(f"and {len(found) - _CONTAINERS} more"))
+    if len(containers) > _MAX_CONTAINERS:
+        out.append(quiet(f"and {len(containers) - _MAX_CONTAINERS} more"))
     return out

@@ -10,7 +10,7 @@ from backends.change.swarm.requests import SwarmInit
 from backends.change.verbs import verb_for
 from backends.errors import BackendError
 from backends.joining.interfaces import addresses_of
-from backends.joining.machine import Facts, ask_facts
+from backends.joining.machine import Facts, fetch_facts
 from backends.model import Key
 from tui.forms.spec import FieldSpec, FormSpec, Gathered
 from tui.forms.swarm import facts
@@ -83,17 +83,19 @@ _OUTSIDE = "192.0.2.1"
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     """Interfaces, routes and ports of the engine's machine."""
-    seen = await cluster.routes.look(anew=True)
-    here = cluster.snapshot.node_id
-    told = await _facts(cluster)
+    routes = await cluster.routes.fetch(force=True)
+    node_id = cluster.snapshot.node_id
+    host_facts = await _facts(cluster)
     # Of several addresses on the uplink, the kernel's source address comes first.
-    uplink = told.uplink if told is not None else ""
-    found = tuple(sorted(addresses_of(seen.machine(here)), key=lambda one: one.text != uplink or one.inner))
-    values = {"advertise-addr": (found[0].text,)} if found else {}
+    uplink = host_facts.uplink if host_facts is not None else ""
+    addresses = tuple(
+        sorted(addresses_of(routes.machine(node_id)), key=lambda one: one.text != uplink or one.local_only)
+    )
+    values = {"advertise-addr": (addresses[0].text,)} if addresses else {}
     return Gathered(
-        routes=seen.routes,
-        addresses=tuple((one.text, one.interface) for one in found),
-        extra=facts.MachineNetwork(found, told, dict(seen.missing)),
+        routes=routes.routes,
+        addresses=tuple((one.text, one.interface) for one in addresses),
+        extra=facts.MachineNetwork(addresses, host_facts, dict(routes.missing)),
         values=values,
     )
 
@@ -103,8 +105,8 @@ async def _facts(cluster: Cluster) -> Facts | None:
     if cluster.nodes is None:
         return None
     try:
-        machine = cluster.nodes.ways().machine(cluster.snapshot.node_id)
-        return None if isinstance(machine, str) else await ask_facts(machine, towards=_OUTSIDE)
+        machine = cluster.nodes.host_connector().machine(cluster.snapshot.node_id)
+        return None if isinstance(machine, str) else await fetch_facts(machine, towards=_OUTSIDE)
     except BackendError:
         return None
 

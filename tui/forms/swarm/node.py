@@ -22,7 +22,7 @@ from backends.change.verbs import verb_for
 from backends.model import Key, Node, Snapshot
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.wording import listing, plural
-from tui.forms.lines import doubt, good, heading, quiet, wrapped
+from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.spec import Editing, ExtraFields, FieldSpec, FormSpec, FormView, Gathered, Original, Values
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
@@ -33,8 +33,8 @@ LABEL = Flag("label", types.LABEL, "Label of the node (key=value)", Section.LABE
 def saved_of(node: Node) -> dict[str, tuple[str, ...]]:
     """Returns the field values of a node."""
     labels = tuple(f"{key}={value}" for key, value in sorted(node.labels.items()))
-    found = {"NODE": (node.name,), "availability": (node.availability,), "role": (node.role,)}
-    return {**found, **({"label": labels} if labels else {})}
+    values = {"NODE": (node.name,), "availability": (node.availability,), "role": (node.role,)}
+    return {**values, **({"label": labels} if labels else {})}
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
@@ -48,8 +48,8 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 def node_of(view: FormView) -> Node | None:
     """Finds the edited node."""
-    found = view.original.base if view.original is not None else None
-    return found if isinstance(found, Node) else None
+    base = view.original.base if view.original is not None else None
+    return base if isinstance(base, Node) else None
 
 
 def labels(values: Values) -> dict[str, str]:
@@ -58,20 +58,20 @@ def labels(values: Values) -> dict[str, str]:
     return {key: value for key, _, value in pairs if key}
 
 
-def build(view: FormView, wanted: Request) -> Request | tuple[FlagError, ...]:
+def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     """Makes the ``node update`` of the changes."""
     node = node_of(view)
     if node is None or view.original is None:
         return (FlagError("The node is still being read."),)
     before, after = labels(view.original.values), labels(view.values)
-    given: dict[str, tuple[str, ...]] = {}
+    changed: dict[str, tuple[str, ...]] = {}
     for name in ("availability", "role"):
         if view.text(name) and view.values.get(name) != view.original.values.get(name):
-            given[name] = (view.text(name),)
+            changed[name] = (view.text(name),)
     added = tuple(f"{key}={value}" for key, value in after.items() if before.get(key) != value)
     gone = tuple(key for key in before if key not in after)
     return NodeUpdate(
-        name=node.name, options=OptionSet.of(NodeUpdate.flags, {**given, "label-add": added, "label-rm": gone})
+        name=node.name, options=OptionSet.of(NodeUpdate.flags, {**changed, "label-add": added, "label-rm": gone})
     )
 
 
@@ -82,20 +82,22 @@ def _to_flags(values: Values) -> Values:
 
 def _label_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Labels of other nodes and of constraints."""
-    found: dict[str, str] = {}
+    sources: dict[str, str] = {}
     for node in view.snapshot.nodes.values():
         for key, value in node.labels.items():
-            found.setdefault(f"{key}={value}", f"on {node.name}")
+            sources.setdefault(f"{key}={value}", f"on {node.name}")
     for service in view.snapshot.services.values():
         for text in service.constraints:
-            made = parse_constraint(text)
-            if made is not None and made.key.startswith("node.labels.") and made.equal:
-                found[f"{made.key.removeprefix('node.labels.')}={made.value}"] = f"{service.name} asks for it"
-    own = labels(view.values)
+            constraint = parse_constraint(text)
+            if constraint is not None and constraint.key.startswith("node.labels.") and constraint.equal:
+                sources[f"{constraint.key.removeprefix('node.labels.')}={constraint.value}"] = (
+                    f"{service.name} asks for it"
+                )
+    current = labels(view.values)
     return tuple(
-        Candidate(text, told)
-        for text, told in sorted(found.items())
-        if text.startswith(typed) and text.partition("=")[0] not in own
+        Candidate(text, source)
+        for text, source in sorted(sources.items())
+        if text.startswith(typed) and text.partition("=")[0] not in current
     )
 
 
@@ -105,23 +107,23 @@ def fits(view: FormView) -> tuple[list[str], list[str]]:
     if node is None or view.original is None:
         return [], []
     before, after = labels(view.original.values), labels(view.values)
-    come, go = [], []
+    admitted, excluded = [], []
     for service in view.snapshot.services.values():
-        asked = service.constraints
-        if not any("node.labels" in text for text in asked):
+        constraints = service.constraints
+        if not any("node.labels" in text for text in constraints):
             continue
-        was, now = (_fits(asked, node, own) for own in (before, after))
+        was, now = (_fits(constraints, node, own) for own in (before, after))
         if now and not was:
-            come.append(service.name)
+            admitted.append(service.name)
         elif was and not now:
-            go.append(service.name)
-    return sorted(come), sorted(go)
+            excluded.append(service.name)
+    return sorted(admitted), sorted(excluded)
 
 
-def _fits(asked: Sequence[str], node: Node, own: dict[str, str]) -> bool:
-    labelled = replace(node, labels=own)
-    made = [parse_constraint(text) for text in asked]
-    return all(one is None or satisfies(labelled, one) for one in made)
+def _fits(constraints: Sequence[str], node: Node, node_labels: dict[str, str]) -> bool:
+    labelled = replace(node, labels=node_labels)
+    parsed = [parse_constraint(text) for text in constraints]
+    return all(one is None or satisfies(labelled, one) for one in parsed)
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
@@ -130,10 +132,10 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     if node is None:
         return [quiet("reading the node")]
     out: list[Line] = [heading("Constraints on labels", quiet(""), cells)]
-    come, go = fits(view)
-    if not come and not go:
+    admitted, excluded = fits(view)
+    if not admitted and not excluded:
         out.append(quiet("no service is affected"))
-    for names, word, style in ((come, "may run here", good), (go, "must leave it", doubt)):
+    for names, word, style in ((admitted, "may run here", good), (excluded, "must leave it", caution)):
         if names:
             out += [style(f"{plural(len(names), 'service')} {word}"), *wrapped(listing(names, 6), cells, indent=2)]
     out += [BLANK, *_role(view, node, cells), *_availability(view, node, cells)]
@@ -149,49 +151,49 @@ def _role(view: FormView, node: Node, cells: int) -> list[Line]:
         return []
     change = demoting([node], view.snapshot) if role == "worker" else promoting([node], view.snapshot)
     head = (("Managers", "strong bold"),)
-    rows = wrapped(change.sentence, cells, "err" if change.lost else "")
-    return [head, *rows, *(row for way in change.ways for row in wrapped(way, cells, indent=2)), BLANK]
+    rows = wrapped(change.message, cells, "err" if change.lost else "")
+    return [head, *rows, *(row for remedy in change.alternatives for row in wrapped(remedy, cells, indent=2)), BLANK]
 
 
 def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
     if view.text("availability") != "drain" or node.availability == "drain":
         return []
-    moved = [one for one in drain([node], view.snapshot).moved if not one.stays]
+    moved = [one for one in drain([node], view.snapshot).moved if not one.stop_only]
     if not moved:
         return [(("Drained", "strong bold"),), quiet("nothing runs here that would move")]
     out: list[Line] = [heading("Drained", quiet(plural(sum(len(one.tasks) for one in moved), "task")), cells)]
-    for one in moved[:8]:
-        to = listing(one.to, 2) or one.waits or "no other node fits"
-        style = "" if one.to else "err"
-        out.append(cut_line(line(*fit(((one.service.name, style),), 18, cut="m"), (f" {to}", "muted")), cells))
-        if one.volumes:
-            out += wrapped(f"{listing(one.volumes, 2)} stays behind", cells, indent=2)
+    for move in moved[:8]:
+        to = listing(move.destinations, 2) or move.pending_reason or "no other node fits"
+        style = "" if move.destinations else "err"
+        out.append(cut_line(line(*fit(((move.service.name, style),), 18, cut="m"), (f" {to}", "muted")), cells))
+        if move.volumes:
+            out += wrapped(f"{listing(move.volumes, 2)} stays behind", cells, indent=2)
     return out
 
 
 def _label_verdict(view: FormView) -> Line | None:
-    come, go = fits(view)
-    if go:
-        return doubt(f"{plural(len(go), 'service')} must leave")
-    return good(f"{plural(len(come), 'service')} may run here") if come else None
+    admitted, excluded = fits(view)
+    if excluded:
+        return caution(f"{plural(len(excluded), 'service')} must leave")
+    return good(f"{plural(len(admitted), 'service')} may run here") if admitted else None
 
 
 def fill(view: FormView, request: Request) -> Values | str:
     """Returns the field values after a pasted ``node update``."""
     if view.original is None or not isinstance(request, NodeUpdate):
         return "The node is still being read."
-    found: dict[str, tuple[str, ...]] = {name: tuple(texts) for name, texts in view.original.values.items()}
-    own = labels(found)
+    values: dict[str, tuple[str, ...]] = {name: tuple(texts) for name, texts in view.original.values.items()}
+    node_labels = labels(values)
     for text in request.options.values("label-add"):
         key, _, value = text.partition("=")
-        own[key] = value
+        node_labels[key] = value
     for key in request.options.values("label-rm"):
-        own.pop(key, None)
-    found["label"] = tuple(f"{key}={value}" for key, value in own.items())
+        node_labels.pop(key, None)
+    values["label"] = tuple(f"{key}={value}" for key, value in node_labels.items())
     for name in ("availability", "role"):
         if name in request.options:
-            found[name] = (request.options.text(name),)
-    return found
+            values[name] = (request.options.text(name),)
+    return values
 
 
 def key_of(request: Request, snapshot: Snapshot) -> Key | None:

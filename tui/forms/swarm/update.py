@@ -18,10 +18,10 @@ from backends.change.swarm.requests import SwarmUpdate
 from backends.change.verbs import verb_for
 from backends.model import Key
 from backends.state.wording import listing, plural
-from tui.forms.lines import doubt, heading, quiet, wrapped
+from tui.forms.lines import caution, heading, quiet, wrapped
 from tui.forms.spec import Editing, FieldSpec, FormSpec, FormView, Gathered, Original
 from tui.forms.swarm.init import SETTINGS
-from tui.places import Place
+from tui.locations import Location
 from tui.text.ago import duration
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
@@ -31,7 +31,7 @@ _SECOND = 10**9
 
 def saved_of(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
     """Returns the field values of a swarm's spec."""
-    found: dict[str, str] = {}
+    values: dict[str, str] = {}
     for name, path in (
         ("task-history-limit", ("Orchestration", "TaskHistoryRetentionLimit")),
         ("max-snapshots", ("Raft", "KeepOldSnapshots")),
@@ -39,52 +39,52 @@ def saved_of(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
     ):
         value = nested(spec, *path)
         if isinstance(value, int):
-            found[name] = str(value)
+            values[name] = str(value)
     for name, path in (
         ("dispatcher-heartbeat", ("Dispatcher", "HeartbeatPeriod")),
         ("cert-expiry", ("CAConfig", "NodeCertExpiry")),
     ):
         value = nested(spec, *path)
         if isinstance(value, int) and value:
-            found[name] = show_duration(value)
+            values[name] = show_duration(value)
     if nested(spec, "EncryptionConfig", "AutoLockManagers"):
-        found["autolock"] = "true"
-    return {name: (text,) for name, text in found.items()}
+        values["autolock"] = "true"
+    return {name: (text,) for name, text in values.items()}
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     """Reads the present settings."""
-    found = as_object(await cluster.engine.call("GET", "/swarm"))
-    spec = found.get("Spec")
+    swarm = as_object(await cluster.engine.call("GET", "/swarm"))
+    spec = swarm.get("Spec")
     if not isinstance(spec, dict):
         return Gathered(problem="The engine's answer contains no swarm.")
-    version = int(nested(found, "Version", "Index") or 0)
+    version = int(nested(swarm, "Version", "Index") or 0)
     note = "Address pools and ports cannot be changed after docker swarm init."
     return Gathered(original=Original("the swarm", saved_of(spec), spec, version, note))
 
 
-def build(view: FormView, wanted: Request) -> Request | tuple[FlagError, ...]:
+def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     """Makes the ``swarm update`` of the changed settings."""
     original = view.original
     if original is None:
         return (FlagError("The settings are still being read."),)
-    given: dict[str, tuple[str, ...]] = {}
+    changed: dict[str, tuple[str, ...]] = {}
     for flag in SwarmUpdate.flags.values():
-        before, after = tuple(original.values.get(flag.name, ())), tuple(wanted.options.values(flag.name))
+        before, after = tuple(original.values.get(flag.name, ())), tuple(request.options.values(flag.name))
         if before == after:
             continue
         if flag.is_bool:
-            given[flag.name] = (after or ("false",))[-1:]
+            changed[flag.name] = (after or ("false",))[-1:]
         else:
-            given[flag.name] = after or ((flag.default,) if flag.default else ())
-    return SwarmUpdate(options=OptionSet.of(SwarmUpdate.flags, given))
+            changed[flag.name] = after or ((flag.default,) if flag.default else ())
+    return SwarmUpdate(options=OptionSet.of(SwarmUpdate.flags, changed))
 
 
 def _autolock(view: FormView) -> Line | None:
     now = view.text("autolock") == "true"
     before = view.original is not None and view.original.values.get("autolock") == ("true",)
     if now and not before:
-        return doubt("store the key: see :tokens")
+        return caution("store the key: see :tokens")
     return quiet("managers restart locked" if now else "no unlock key")
 
 
@@ -97,8 +97,8 @@ def _expiry(view: FormView) -> Line | None:
     return quiet(duration(value / _SECOND)) if value else None
 
 
-def _done(view: FormView, outcome: Outcome) -> Place:
-    return Place("tokens")
+def _done(view: FormView, outcome: Outcome) -> Location:
+    return Location("tokens")
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:

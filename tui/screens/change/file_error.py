@@ -5,30 +5,30 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from backends.change.cli.flag_error import FilePlace, FlagError
+from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.redaction import redacted_text
 from tui.look.symbols import sym
-from tui.screens.box import Button, Content
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.terminal.editor import EditorError, edit_file
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
 
 #: Lines of the file around the one with the error.
-_AROUND = 5
+_CONTEXT_LINES = 5
 
 
-class FileError(Content):
+class FileErrorDialog(Dialog):
     """Nothing has been sent. ``again`` plans the same once more."""
 
     docked = False
     tone = "err"
-    confirms, does = "again", "reads it again"
+    confirm_act, confirm_label = "again", "reads it again"
 
-    def __init__(self, screen: ScreenUi, error: FlagError, file: FilePlace, again: Callable[[], None]) -> None:
+    def __init__(self, screen: ScreenUi, error: FlagError, file: FilePosition, retry: Callable[[], None]) -> None:
         super().__init__()
-        self._screen, self._error, self._file, self._again = screen, error, file, again
+        self._screen, self._error, self._file, self._retry = screen, error, file, retry
 
     def title(self) -> str:
         return f"Error in {self._file}"
@@ -36,22 +36,22 @@ class FileError(Content):
     def note(self) -> str:
         return "nothing has been sent"
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         at, rows = self._file.line, list[Line]()
         for number, text in enumerate(self._file.text, 1):
-            if not at - _AROUND <= number <= at + _AROUND:
+            if not at - _CONTEXT_LINES <= number <= at + _CONTEXT_LINES:
                 continue
-            wrong = number == at
+            is_error = number == at
             shown = redacted_text(text).expandtabs(4)
-            row = line((f"{number:4}  ", "err" if wrong else "muted"), (shown, "strong" if wrong else ""))
+            row = line((f"{number:4}  ", "err" if is_error else "muted"), (shown, "strong" if is_error else ""))
             rows.append(cut_line(row, cells))
-            if wrong:
-                rows += self._under(cells)
+            if is_error:
+                rows += self._error_rows(cells)
         return [BLANK, *rows, BLANK, (("The file  ", "muted"), (self._file.path, ""))]
 
-    def _under(self, cells: int) -> list[Line]:
+    def _error_rows(self, cells: int) -> list[Line]:
         """The error, and what would be right."""
-        texts = [(row, "err") for row in wrap(self._error.sentence, cells - 8, limit=4)]
+        texts = [(row, "err") for row in wrap(self._error.message, cells - 8, limit=4)]
         texts += [(row, "") for row in wrap(self._error.instead, cells - 8, limit=2) if row]
         return [line((f"      {sym('fail')} " if n == 0 else "        ", "err"), text) for n, text in enumerate(texts)]
 
@@ -69,20 +69,20 @@ class FileError(Content):
     def press(self, key: str, character: str | None) -> bool:
         if key not in ("e", "r") or (key == "e" and self._file.path == "-"):
             return False
-        self.chosen("edit" if key == "e" else "again")
+        self.on_button("edit" if key == "e" else "again")
         return True
 
-    def chosen(self, act: str) -> None:
-        self._screen.box.close()
+    def on_button(self, act: str) -> None:
+        self._screen.dialog.close()
         if act == "again":
-            self._again()
+            self._retry()
         elif act == "edit":
-            self._screen.begin(self._edit(), "editor")
+            self._screen.start_task(self._edit(), "editor")
 
     async def _edit(self) -> None:
         try:
             await edit_file(self._screen.dnet, Path(self._file.path))
         except EditorError as error:
-            self._screen.say(str(error), bad=True)
+            self._screen.show_message(str(error), bad=True)
         else:
-            self._again()
+            self._retry()

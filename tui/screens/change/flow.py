@@ -11,7 +11,8 @@ from dataclasses import dataclass, replace
 from backends.api import Interest, Json
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
-from backends.change.plan import Plan, Verdict
+from backends.change.plan import ConfirmationLevel, Plan
+from backends.change.plan_summary import Together
 from backends.change.request import Request, Several
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.changer import Changer, Prepared
@@ -20,26 +21,25 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.change.run.together import AllOrNone, prepare_together
-from backends.change.run.watch import Goal, is_watched, wanted
+from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.steps import Compiled
-from backends.change.story import Together
 from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, ReadOnly
 from backends.model import Key
 from backends.state.wording import listing
-from tui.actions.changing import request_of, said
-from tui.screens.box import Content
-from tui.screens.change.file_error import FileError
-from tui.screens.change.leaving import SentChange, Underway
-from tui.screens.change.plan_box import DryRun, PlanContent
-from tui.screens.change.prompts import Confirm
-from tui.screens.change.waiting import GivenUp, WaitingForPlan, status_row, unanswered
-from tui.screens.prompt import Asked
+from tui.actions.changing import format_error, request_of
+from tui.screens.change.file_error import FileErrorDialog
+from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
+from tui.screens.change.prompts import ConfirmPrompt
+from tui.screens.change.quitting import ActiveChanges, SentChange
+from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, show_pending, status_row
+from tui.screens.dialog import Dialog
+from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
 
 #: Sentences of a plan that fit above the last row; a plan with more gets a box.
-_SENTENCES = 3
+_MAX_INLINE_LINES = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,7 +83,7 @@ class _Change:
 class ChangeFlow:
     """Belongs to one main screen and one session."""
 
-    def __init__(self, screen: ScreenUi, underway: Underway) -> None:
+    def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
         """``underway`` outlives the session."""
         self._screen, self._underway = screen, underway
         self._session = session = screen.session
@@ -92,7 +92,7 @@ class ChangeFlow:
         self.changer = Changer(session.cluster, journal, name, session.readonly, session.clock)
         self._planning: list[_Change] = []
         self._sent: list[SentChange] = []
-        self._unwritten: asyncio.Task[object] | None = None
+        self._unjournaled_task: asyncio.Task[object] | None = None
         """A task that goes on without the journal: it is asked about once."""
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
@@ -105,11 +105,11 @@ class ChangeFlow:
             first, *rest = commands if isinstance(commands, tuple) and commands else (line,)
             request = request_of(first, self.changer.engine.api_version)
             if not isinstance(request, Request):
-                self._screen.asking.reopen(typed, said(request[0]))
+                self._screen.prompts.reopen(typed, format_error(request[0]))
                 return
             requests.append(request)
-        whole = requests[0] if len(requests) == 1 else Several(parts=tuple(requests))
-        self._begin(_Change(request=whole, targets=tuple(targets), typed=typed, then="\n".join(rest), dry=dry))
+        combined = requests[0] if len(requests) == 1 else Several(parts=tuple(requests))
+        self._start(_Change(request=combined, targets=tuple(targets), typed=typed, then="\n".join(rest), dry=dry))
 
     def request(
         self,
@@ -127,17 +127,17 @@ class ChangeFlow:
         a form began with: where it is another one by now, that is a conflict."""
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
-        self._begin(_Change(request=request, targets=tuple(targets), title=title, read=read, on=on))
+        self._start(_Change(request=request, targets=tuple(targets), title=title, read=read, on=on))
 
-    def _begin(self, change: _Change) -> None:
-        if not change.dry and self._screen.asks_first(lambda: self._begin(change)):
+    def _start(self, change: _Change) -> None:
+        if not change.dry and self._screen.defer_until_confirmed(lambda: self._start(change)):
             return  # a dry run that is sent after all comes by no action
         if change.targets:
-            change = replace(change, left_out=self._screen.page.left_out)
+            change = replace(change, left_out=self._screen.page.skipped_note)
         self._screen.hint("planning…")
-        self._screen.begin(self._make(change), change.title or "change")
+        self._screen.start_task(self._run(change), change.title or "change")
 
-    async def _make(self, change: _Change) -> None:
+    async def _run(self, change: _Change) -> None:
         """The way of every change."""
         if change in self._planning:
             return  # its key was pressed twice
@@ -156,42 +156,42 @@ class ChangeFlow:
         screen = self._screen
         try:
             if not change.dry:
-                self.changer.refuse()
+                self.changer.require_writable()
             batch = await WaitingForPlan(screen, change.request, self._underway).result(self._prepare(change))
-        except GivenUp:
+        except PlanningCancelled:
             self._cancelled("cancelled, nothing was sent", change)
             return None
         except BackendError as error:
-            words = error.original if isinstance(error, ApiError) else ""
-            self._refused(f"{error} {error.hint}".strip(), change, original=words)
+            original = error.original if isinstance(error, ApiError) else ""
+            self._refused(f"{error} {error.hint}".strip(), change, original=original)
             return None
         if not isinstance(batch, Batch):
             if batch[0].file is not None and change.on.refused is None:
                 screen.hint("")
-                screen.asking.offer(FileError(screen, batch[0], batch[0].file, lambda: self._begin(change)))
+                screen.prompts.offer(FileErrorDialog(screen, batch[0], batch[0].file, lambda: self._start(change)))
             else:
-                self._refused(said(batch[0]), change, batch[0].flag)
+                self._refused(format_error(batch[0]), change, batch[0].flag)
             return None
         screen.hint("")
         plan = batch.whole.plan
         if change.dry:
-            self._note(batch, Ending.DRY)
-            again = lambda: self.request(change.request, batch.whole.keys)  # noqa: E731
-            screen.asking.offer(DryRun(screen, batch.whole, again))
+            self._record(batch, Ending.DRY)
+            apply = lambda: self.request(change.request, batch.whole.keys)  # noqa: E731
+            screen.prompts.offer(DryRunDialog(screen, batch.whole, apply))
         elif (conflict := _changed_since(batch.whole, change.read)) is not None:
             self._conflict(conflict, change)
         elif plan.errors and not plan.fatal and change.merged is None:
-            self._refused(said(plan.errors[0]), change, plan.errors[0].flag)
+            self._refused(format_error(plan.errors[0]), change, plan.errors[0].flag)
         elif batch.whole.changes or change.on.done is not None:
             return batch
         elif batch.whole.compiled.unchanged and is_watched(change.request):
             return batch  # nothing is sent, but its services may be failing
         elif verb_of(change.request).prints is None:
-            screen.hint(plan.sentence.rstrip("."))
+            screen.hint(plan.message.rstrip("."))
             if batch.whole.compiled.ignored:
-                screen.toast.add(" ".join((f"{plan.title}:", *plan.warned)), "warn")
+                screen.toast.add(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")
         else:
-            self._refused(f"{plan.title}: dnet-tui do -- {plan.shown} prints it.", change)
+            self._refused(f"{plan.title}: dnet-tui do -- {plan.redacted_command} prints it.", change)
         return None
 
     async def _prepare(self, change: _Change) -> Batch | tuple[FlagError, ...]:
@@ -199,19 +199,19 @@ class ChangeFlow:
         if isinstance(request, Recovery):
             return await prepare_recovery(self.changer, request)
         if isinstance(request, Together):
-            return await prepare_together(self.changer, request, meant=change.targets)
+            return await prepare_together(self.changer, request, expected=change.targets)
         if isinstance(request, Several):
-            batch = await prepare_all(self.changer, request.parts, meant=change.targets)
+            batch = await prepare_all(self.changer, request.parts, expected=change.targets)
             return replace(batch, whole=_with_left_out(batch.whole, change)) if isinstance(batch, Batch) else batch
         changer = self.changer
         if change.merged is not None:
             prepared: Prepared | tuple[FlagError, ...] = await changer.prepare_merged(change.merged)
         else:
             try:
-                changer = await changer.at(request)
+                changer = await changer.for_request(request)
             except BadCommand as refused:
                 return refused.errors
-            prepared = await changer.prepare(request, meant=change.targets)
+            prepared = await changer.prepare(request, expected=change.targets)
         if not isinstance(prepared, Prepared):
             return prepared
         prepared = _with_left_out(prepared, change)
@@ -223,16 +223,18 @@ class ChangeFlow:
         """Asks as much as the plan wants."""
         screen, whole = self._screen, batch.whole
 
-        def question(answer: Callable[[bool], None]) -> Asked | Content:
+        def question(answer: Callable[[bool], None]) -> Prompt | Dialog:
             production = screen.session.mark == "production"
-            if whole.plan.verdict is Verdict.ASK and not _is_long(whole.plan):
-                return Confirm(screen, whole.plan, answer)
-            return PlanContent(screen, whole, production, answer, change.title)
+            if whole.plan.verdict is ConfirmationLevel.ASK and not _is_long(whole.plan):
+                return ConfirmPrompt(screen, whole.plan, answer)
+            return PlanDialog(screen, whole, production, answer, change.title)
 
-        asks = whole.plan.verdict is not Verdict.DO or bool(whole.plan.services) or isinstance(batch, AllOrNone)
-        if whole.changes and asks and not await screen.asking.confirmed(question):
-            self._note(batch, Ending.CANCELLED)
-            self._cancelled(f"cancelled, nothing was sent{_not_begun(change.then, '; ')}", change)
+        needs_confirmation = (
+            whole.plan.verdict is not ConfirmationLevel.DO or bool(whole.plan.services) or isinstance(batch, AllOrNone)
+        )
+        if whole.changes and needs_confirmation and not await screen.prompts.confirmed(question):
+            self._record(batch, Ending.CANCELLED)
+            self._cancelled(f"cancelled, nothing was sent{_skipped_commands(change.then, '; ')}", change)
             return False
         screen.page.unmark(change.targets)
         return True
@@ -242,11 +244,11 @@ class ChangeFlow:
         if change.on.cancelled is not None:
             change.on.cancelled()
 
-    def _note(self, batch: Batch, ending: Ending) -> None:
+    def _record(self, batch: Batch, ending: Ending) -> None:
         try:
-            batch.note(ending)
+            batch.record_unsent(ending)
         except OSError as error:
-            self._screen.say(str(error), bad=True)
+            self._screen.show_message(str(error), bad=True)
 
     # Sent
 
@@ -255,8 +257,8 @@ class ChangeFlow:
         screen, plan, several = self._screen, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
         # Without a question, the warnings of the plan have not been seen yet.
-        unseen = plan.warned if plan.verdict is Verdict.DO else ()
-        seen = {*plan.warned} - {*unseen}
+        unseen = plan.all_warnings if plan.verdict is ConfirmationLevel.DO else ()
+        seen = {*plan.all_warnings} - {*unseen}
 
         def warn(outcome: Outcome) -> None:
             """At once: at the end of the change the toast would cover what the user does next."""
@@ -264,9 +266,9 @@ class ChangeFlow:
                 seen.update(new)
                 screen.toast.add(" ".join((f"{plan.title}:", *new)), "warn")
 
-        def taken(outcome: Outcome, goals: Sequence[Goal]) -> None:
+        def on_accepted(outcome: Outcome, goals: Sequence[Goal]) -> None:
             nonlocal on_done
-            sent.goals, sent.taken = goals, True
+            sent.goals, sent.accepted = goals, True
             waiting.cancel()
             if plan.command.startswith("docker swarm "):
                 screen.cluster.refresh()  # no event tells an engine's own part in a swarm
@@ -278,54 +280,56 @@ class ChangeFlow:
             if change.then and screen.session is self._session:
                 screen.change(change.then, targets=(), typed=change.then)
             elif change.then:
-                screen.say(f"Another engine is shown{_not_begun(change.then, ': ')}.", bad=True)
+                screen.show_message(f"Another engine is shown{_skipped_commands(change.then, ': ')}.", bad=True)
 
-        def followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
+        def on_followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
             sent.goals = (*sent.goals, *goals)
             screen.watch_soon()
             if outcome.state is OutcomeState.DONE:
                 warn(outcome)
 
-        def tell(text: str) -> None:
+        def on_status(text: str) -> None:
             sent.status = text
             # On the page of a rollout it is no news where that is shown.
-            rollout = plan.command.startswith("docker service ") and not screen.past.place.view.startswith("rollout")
+            rollout = plan.command.startswith("docker service ") and not screen.nav.location.view.startswith("rollout")
             name = "" if several else listing(plan.request.subjects)
             screen.hint(status_row(text, plan.title, name, screen.size.width, rollout=rollout and bool(sent.goals)))
 
         with self.in_flight(plan.title) as sent:
-            takes_time = any(step.limit is not None for step in batch.whole.compiled.writes)
-            sent.together = isinstance(batch, AllOrNone)
-            waiting = screen.begin(unanswered(screen, sent, takes_time=takes_time), "waiting")
+            takes_time = any(step.timeout is not None for step in batch.whole.compiled.writes)
+            sent.all_or_none = isinstance(batch, AllOrNone)
+            waiting = screen.start_task(show_pending(screen, sent, takes_time=takes_time), "waiting")
             try:
                 if isinstance(batch, AllOrNone):
-                    end = await batch.make(tell, followed)
+                    end = await batch.execute(on_status, on_followed)
                     if end.outcome.state is OutcomeState.DONE:
-                        taken(end.outcome, ())
-                        (screen.say if end.good else screen.toast.add)(end.text)
+                        on_accepted(end.outcome, ())
+                        (screen.show_message if end.ok else screen.toast.add)(end.text)
                     else:
                         self._refused(end.text, change)
                     return
                 if several:
-                    ends = await batch.apply(tell, taken=taken)
-                    good = len(ends) == len(batch.parts) and all(end.good for end in ends)
-                    if not sent.taken and change.on.refused is not None:
-                        change.on.refused(batch.told(ends), "", "")
+                    ends = await batch.apply(on_status, on_accepted=on_accepted)
+                    good = len(ends) == len(batch.parts) and all(end.ok for end in ends)
+                    if not sent.accepted and change.on.refused is not None:
+                        change.on.refused(batch.summarize(ends), "", "")
                         return
-                    (screen.say if good else screen.toast.add)(batch.told(ends))
+                    (screen.show_message if good else screen.toast.add)(batch.summarize(ends))
                     if good and change.on.ended is not None:
                         change.on.ended()
                     return
                 ((changer, prepared),) = batch.parts
-                end = await changer.apply(prepared, tell, override=plan.fatal, patient=True, taken=taken)
+                end = await changer.apply(
+                    prepared, on_status, override=plan.fatal, wait_forever=True, on_accepted=on_accepted
+                )
                 waiting.cancel()
                 self._report(end, change)
-                if end.good and change.on.ended is not None:
+                if end.ok and change.on.ended is not None:
                     change.on.ended()
                 if end.outcome.lost is not None:
                     on_done = None  # it has heard that nothing is known
-                    found = await changer.look_again(prepared, end.outcome, tell, taken=taken)
-                    self._report_found(plan, found)
+                    result = await changer.recheck(prepared, end.outcome, on_status, on_accepted=on_accepted)
+                    self._report_recheck(plan, result)
             except ReadOnly as error:
                 self._refused(str(error), change)
             except OSError as error:
@@ -347,24 +351,24 @@ class ChangeFlow:
 
     def with_goals(self, interest: Interest) -> Interest:
         """Adds to the interest of a page what changes under way are judged by."""
-        need = wanted([goal for change in self._sent for goal in change.goals])
+        need = interest_for([goal for change in self._sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
 
     async def _without_journal(self, error: OSError) -> bool:
         """Asks whether to go on with a change that the journal will miss."""
         task = asyncio.current_task()
-        if task is self._unwritten:
+        if task is self._unjournaled_task:
             return True
-        sentences = (str(error), "Nothing was sent yet. It can still be sent, without an entry in the journal.")
+        messages = (str(error), "Nothing was sent yet. It can still be sent, without an entry in the journal.")
         waiting = [change for change in self._sent if change.task is task]
         for change in waiting:
-            change.asking = True
+            change.awaiting_answer = True
         try:
-            sends = await YesNo.answered(self._screen, "Go on without the journal?", sentences, "sends it")
+            sends = await YesNo.ask(self._screen, "Go on without the journal?", messages, "sends it")
         finally:
             for change in waiting:
-                change.asking = False
-        self._unwritten = task if sends else self._unwritten
+                change.awaiting_answer = False
+        self._unjournaled_task = task if sends else self._unjournaled_task
         return sends
 
     # Reported
@@ -375,7 +379,7 @@ class ChangeFlow:
         if change.on.refused is not None:
             change.on.refused(text, flag, original)
         else:
-            self._screen.asking.reopen(change.typed, text)
+            self._screen.prompts.reopen(change.typed, text)
 
     def _report(self, end: ChangeResult, change: _Change) -> None:
         outcome = end.outcome
@@ -385,33 +389,33 @@ class ChangeFlow:
             self._conflict(outcome, change)
         elif outcome.state is not OutcomeState.DONE and change.on.refused is not None:
             original = outcome.error.original if outcome.error is not None else ""
-            change.on.refused(outcome.sentence, outcome.finding.flag if outcome.finding else "", original)
-        elif not end.good:
-            rest = _not_begun(change.then, " ") if outcome.state is not OutcomeState.DONE else ""
+            change.on.refused(outcome.message, outcome.finding.flag if outcome.finding else "", original)
+        elif not end.ok:
+            rest = _skipped_commands(change.then, " ") if outcome.state is not OutcomeState.DONE else ""
             self._screen.toast.add(f"{end.text}{rest}")
         else:
-            self._screen.say(end.sentence)
+            self._screen.show_message(end.message)
 
-    def _report_found(self, plan: Plan, end: ChangeResult | None) -> None:
+    def _report_recheck(self, plan: Plan, end: ChangeResult | None) -> None:
         """A change whose answer was lost was looked for when the engine was back."""
         if end is None:
-            self._screen.say(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
-        elif end.good:
+            self._screen.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
+        elif end.ok:
             # In place of the sentence that nothing is known of it, which stays until a key.
-            self._screen.toast.say(f"{end.sentence}: it did happen.", "ok")
+            self._screen.toast.show_message(f"{end.message}: it did happen.", "ok")
         else:
-            self._screen.say(end.text, bad=True)
+            self._screen.show_message(end.text, bad=True)
 
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
         """Somebody else has changed the same meanwhile; nothing was sent."""
         if change.on.conflict is not None:
             change.on.conflict(outcome)
         elif outcome.retry is None:
-            self._screen.say(f"{outcome.sentence} {outcome.hint}".strip(), bad=True)
+            self._screen.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
         else:
-            self._screen.say(outcome.sentence, bad=True)
+            self._screen.show_message(outcome.message, bad=True)
             both, on = outcome.retry, ChangeCallbacks(done=change.on.done)
-            self._begin(_Change(request=both.request, merged=both, title="Both changes together", on=on))
+            self._start(_Change(request=both.request, merged=both, title="Both changes together", on=on))
 
 
 def _is_long(plan: Plan) -> bool:
@@ -421,7 +425,7 @@ def _is_long(plan: Plan) -> bool:
         moves
         or bool(plan.services)
         or isinstance(plan.request, Several)
-        or len(plan.lines) + len(plan.warned) > _SENTENCES
+        or len(plan.lines) + len(plan.all_warnings) > _MAX_INLINE_LINES
     )
 
 
@@ -430,19 +434,19 @@ def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
     targets = prepared.compiled.targets
     if not isinstance(read, dict) or not targets or targets[0].before == read:
         return None
-    sentence = f"{targets[0].name or targets[0].kind} was changed by somebody else meanwhile."
-    return Outcome(prepared.plan.request, OutcomeState.CONFLICT, sentence, retry=prepared.compiled)
+    message = f"{targets[0].name or targets[0].kind} was changed by somebody else meanwhile."
+    return Outcome(prepared.plan.request, OutcomeState.CONFLICT, message, retry=prepared.compiled)
 
 
 def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
     """The plan says first which marked rows stay as they are."""
     if not change.left_out:
         return prepared
-    return replace(prepared, plan=replace(prepared.plan, know=(change.left_out, *prepared.plan.know)))
+    return replace(prepared, plan=replace(prepared.plan, cautions=(change.left_out, *prepared.plan.cautions)))
 
 
-def _not_begun(then: str, before: str) -> str:
+def _skipped_commands(then: str, prefix: str) -> str:
     """Counts the commands that were not begun, as a sentence part."""
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1
-    return f"{before}{count} more command{'s were' if count > 1 else ' was'} not begun" if count else ""
+    return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not begun" if count else ""

@@ -18,25 +18,25 @@ from tui.forms.draw import field_rows
 from tui.forms.keys import modes, press
 from tui.forms.model import Form, new_form
 from tui.forms.network.connect import container_of, container_text, network_of, spec_for
-from tui.screens.box import Button, Content
 from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import fit, line_width, wrap
 from tui.text.span import BLANK, Line, line
 
 #: Minimum width for showing the result beside the fields.
-_BESIDE = 96
-_SIDE = 34
+_SIDE_BY_SIDE_WIDTH = 96
+_PREVIEW_WIDTH = 34
 #: Fields whose list opens by itself where nothing stands in them yet.
-_CHOSEN = frozenset({"NETWORK", "CONTAINER", "ip"})
+_AUTO_SUGGEST = frozenset({"NETWORK", "CONTAINER", "ip"})
 #: Keys that go on to the first field behind the last one.
-_ONWARD = frozenset({"form.next", "form.down", "form.section", "form.section-before"})
+_FORWARD_ACTIONS = frozenset({"form.next", "form.down", "form.section", "form.section-before"})
 #: Rows of a screen from which on each field has a row below it.
-_ROOMY = 40
+_SPACIOUS_HEIGHT = 40
 
 
-class ConnectBox(Content):
+class ConnectDialog(Dialog):
     """Box that connects a container to a network, opened from either."""
 
     docked = False
@@ -52,22 +52,22 @@ class ConnectBox(Content):
         self._screen, self._key = screen, key
         self._taken = tuple(taken)
         self._survey: Survey | None = None
-        self._asked = key.id if key.kind is Kind.NETWORK else ""
+        self._surveyed_network = key.id if key.kind is Kind.NETWORK else ""
         """The network whose endpoints were asked for last."""
         if form is not None:
             self._form = form
             network = network_of(form.view)
-            self._asked = network.id if network is not None else self._asked
+            self._surveyed_network = network.id if network is not None else self._surveyed_network
         else:
-            self._form = self._begin()
-        screen.begin(self._look(), "networks")
+            self._form = self._initial_form()
+        screen.start_task(self._load_endpoints(), "networks")
 
-    def _begin(self) -> Form:
+    def _initial_form(self) -> Form:
         screen, key = self._screen, self._key
-        snapshot = screen.moment.snapshot
+        snapshot = screen.ctx.snapshot
         container = key.kind is Kind.CONTAINER
         spec = spec_for(key.kind, f"it was chosen in the list: esc, and a on another {key.kind.value}")
-        form = new_form(spec, screen.moment, screen.cluster.engine, screen.keymap.own)
+        form = new_form(spec, screen.ctx, screen.cluster.engine, screen.keymap.own)
         if container and key.id in snapshot.containers:
             form.fill({"CONTAINER": (container_text(snapshot.containers[key.id], snapshot),)}, undo=False)
         elif key.id in snapshot.networks:
@@ -76,85 +76,87 @@ class ConnectBox(Content):
         form.list_all()
         return form
 
-    async def _look(self) -> None:
+    async def _load_endpoints(self) -> None:
         """Asks every node for the endpoints of its networks; until then the lists on screen have to do."""
-        network = self._asked
+        network = self._surveyed_network
         try:
-            found = await survey(self._screen.cluster, network)
+            result = await survey(self._screen.cluster, network)
         except BackendError:
             return
-        if network != self._asked:
+        if network != self._surveyed_network:
             return  # another one was chosen meanwhile, and is being asked for
-        self._survey = replace(found, snapshot=_with_taken(found.snapshot, self._taken))
-        if self._screen.box.content is self:
+        self._survey = replace(result, snapshot=_with_taken(result.snapshot, self._taken))
+        if self._screen.dialog.content is self:
             form = self._form
-            self._follow(self._screen.moment)
-            chooses = self.at == 0 and form.field is not None and form.field.name in _CHOSEN and not form.edit.text
-            if chooses and form.suggestions is not None:
+            self._follow(self._screen.ctx)
+            suggest = (
+                self.at == 0 and form.field is not None and form.field.name in _AUTO_SUGGEST and not form.edit.text
+            )
+            if suggest and form.suggestions is not None:
                 form.relist()  # what is selected stays so
-            elif chooses:
+            elif suggest:
                 form.list_all()
-            self._screen.box.again()
+            self._screen.dialog.redraw()
 
-    def _follow(self, moment: Moment) -> None:
+    def _follow(self, ctx: RenderContext) -> None:
         """The form sees the cluster as the engine of the container's node does."""
-        known = self._survey.snapshot if self._survey is not None else moment.snapshot
-        snapshot = seen_from(known, self._node_id)
-        now = self._form.moment.snapshot
+        latest = self._survey.snapshot if self._survey is not None else ctx.snapshot
+        snapshot = seen_from(latest, self._node_id)
+        now = self._form.ctx.snapshot
         if now.containers is not snapshot.containers or now.engine is not snapshot.engine:
-            self._form.moment = replace(moment, snapshot=snapshot)
+            self._form.ctx = replace(ctx, snapshot=snapshot)
             self._form.relist()
 
     @property
     def _node_id(self) -> str:
         """Node whose engine connects it: that of the container, else of the network."""
-        known = self._survey.snapshot if self._survey is not None else self._screen.moment.snapshot
+        snapshot = self._survey.snapshot if self._survey is not None else self._screen.ctx.snapshot
         if self._key.kind is Kind.CONTAINER:
-            found = known.containers.get(self._key.id)
-            return found.node_id if found is not None else ""
+            container = snapshot.containers.get(self._key.id)
+            return container.node_id if container is not None else ""
         chosen = container_of(self._form.view)
-        network = known.networks.get(self._key.id)
+        network = snapshot.networks.get(self._key.id)
         return chosen.node_id if chosen is not None else network.node_id if network is not None else ""
 
     @property
-    def _away(self) -> str:
+    def _remote_suffix(self) -> str:
         """`` on manager-2`` where that is not the node that we are on."""
-        snapshot = self._screen.moment.snapshot
+        snapshot = self._screen.ctx.snapshot
         node_id = self._node_id
         return f"on {snapshot.node_name(node_id)}" if node_id not in ("", snapshot.node_id) else ""
 
     # Drawing
 
     def title(self) -> str:
-        snapshot = self._screen.moment.snapshot
+        snapshot = self._screen.ctx.snapshot
         if self._key.kind is Kind.CONTAINER:
-            found = snapshot.containers.get(self._key.id)
-            return f"Connect {found.name if found is not None else self._key.id[:12]} to a network"
+            container = snapshot.containers.get(self._key.id)
+            return f"Connect {container.name if container is not None else self._key.id[:12]} to a network"
         network = snapshot.networks.get(self._key.id)
         return f"Connect a container to {network.name if network is not None else self._key.id[:12]}"
 
     def note(self) -> str:
-        return self._screen.moment.snapshot.node_name(self._node_id)
+        return self._screen.ctx.snapshot.node_name(self._node_id)
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
-        self._follow(moment)
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        self._follow(ctx)
         form, height = self._form, self._screen.size.height
-        roomy = height >= _ROOMY
-        beside = cells >= _BESIDE
-        room = cells - _SIDE - 4 if beside else cells
-        top: list[Line] = [BLANK] if roomy else []
+        spacious = height >= _SPACIOUS_HEIGHT
+        beside = cells >= _SIDE_BY_SIDE_WIDTH
+        room = cells - _PREVIEW_WIDTH - 4 if beside else cells
+        top: list[Line] = [BLANK] if spacious else []
         top.append((("One more interface, at once and without a restart.", ""),))
-        left = [*field_rows(form, room, roomy=roomy).lines]
-        if not roomy:
+        left = [*field_rows(form, room, roomy=spacious).lines]
+        if not spacious:
             left = [BLANK, *left, BLANK]
         left.append(self._sections(room))
-        side = list(form.spec.side(form.view, _SIDE if beside else cells))
+        side = list(form.spec.side(form.view, _PREVIEW_WIDTH if beside else cells))
         if not beside:
             rows = [*top, *left]
             left_over = height - 2 - len(rows) - 4
             return [*rows, *([BLANK, *side[: max(0, left_over)]] if left_over > 3 else [])]
         count = max(len(left), len(side) + 1)
-        pad = [(), *side] if roomy else side
+        pad = [(), *side] if spacious else side
         return [
             *top,
             *(
@@ -173,19 +175,19 @@ class ConnectBox(Content):
         title = form.group.title if form.page else "more: IPv6, link-local, links, driver options"
         where = f", {number} of {len(form.groups)}" if form.page else ""
         key = form.keys.shown("form.section")
-        said = line((f"{key} ", "strong bold"), (f"{title}{where}", "muted"))
-        return said if line_width(said) <= cells else ((f"{key} more", "muted"),)
+        row = line((f"{key} ", "strong bold"), (f"{title}{where}", "muted"))
+        return row if line_width(row) <= cells else ((f"{key} more", "muted"),)
 
-    def foot(self, moment: Moment, cells: int) -> Sequence[Line]:
+    def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         """The equal line, and what keeps it from being done."""
-        judged = self._form.judged
-        text = judged.line or "docker network connect"
-        away = self._away
+        validation = self._form.validation
+        text = validation.line or "docker network connect"
+        suffix = self._remote_suffix
         rows = command_lines(text, cells - 10)[:2]
         out = [line((f"{'equals' if n == 0 else '':<10}", "muted"), row) for n, row in enumerate(rows)]
-        if away:
-            out[-1] = line(out[-1], (f"   {away}", "muted"))
-        general = [f.sentence for f in self._form.findings if not f.flag]
+        if suffix:
+            out[-1] = line(out[-1], (f"   {suffix}", "muted"))
+        general = [f.message for f in self._form.findings if not f.flag]
         out += [((row, "err"),) for text in general[:1] for row in wrap(text, cells, limit=2)]
         return [((("─" * cells), "line"),), *out]
 
@@ -199,7 +201,7 @@ class ConnectBox(Content):
 
     # Keys
 
-    def first(self, key: str, character: str | None) -> bool:
+    def intercept_key(self, key: str, character: str | None) -> bool:
         form = self._form
         if self.at > 0:
             if key == "shift+tab" and self.at == 1:
@@ -216,73 +218,73 @@ class ConnectBox(Content):
             case "form.enter" | "form.send":
                 self._send()
             case "form.offer":
-                if not form.take_offer():
+                if not form.accept_offer():
                     self._screen.hint("nothing is offered at this field")
             case "form.error":
                 form.next_error()
             case "form.copy":
-                self._screen.copy(form.judged.line, "the docker command")
+                self._screen.copy(form.validation.line, "the docker command")
             case name:
                 before = form.field
                 press(form, key, character)
                 if form.field is None:
-                    form.to(0 if name in _ONWARD else len(form.group.fields) - 1)
+                    form.focus(0 if name in _FORWARD_ACTIONS else len(form.group.fields) - 1)
                 # An empty field shows its choices at once.
-                here = form.field
-                chooses = here is not None and here is not before and here.name in _CHOSEN
-                if chooses and not form.edit.text:
+                current = form.field
+                suggest = current is not None and current is not before and current.name in _AUTO_SUGGEST
+                if suggest and not form.edit.text:
                     form.list_all()
-        self._follow(self._screen.moment)
-        self._ask_network()
+        self._follow(self._screen.ctx)
+        self._reload_if_network_changed()
         return True
 
-    def _ask_network(self) -> None:
+    def _reload_if_network_changed(self) -> None:
         """Another network was chosen: load balancers have addresses too, which only its endpoints tell."""
         network = network_of(self._form.view)
-        if network is not None and network.id != self._asked:
-            self._asked = network.id
-            self._screen.begin(self._look(), "networks")
+        if network is not None and network.id != self._surveyed_network:
+            self._surveyed_network = network.id
+            self._screen.start_task(self._load_endpoints(), "networks")
 
     def paste(self, text: str) -> None:
         self._form.paste(text)
 
-    def chosen(self, act: str) -> None:
+    def on_button(self, act: str) -> None:
         if act == "go":
             self._send()
         else:
-            self._screen.box.close()
+            self._screen.dialog.close()
             self._screen.hint("cancelled, nothing was sent")
 
     def _send(self) -> None:
         form, screen = self._form, self._screen
         form.close_list()
-        judged = form.judged
-        if judged.missing:
+        validation = form.validation
+        if validation.missing:
             self.at = 0
-            form.go(judged.missing[0])
+            form.go(validation.missing[0])
             form.list_all()
             return
-        if judged.errors or not isinstance(judged.request, NetworkConnect):
+        if validation.errors or not isinstance(validation.request, NetworkConnect):
             self.at = 0
-            if not form.next_error() and judged.errors:
-                screen.hint(judged.errors[0].sentence)
+            if not form.next_error() and validation.errors:
+                screen.hint(validation.errors[0].message)
             return
         network = network_of(form.view)
         key, node_id, taken = self._key, self._node_id, self._taken
-        address = judged.request.options.text("ip")
+        address = validation.request.options.text("ip")
         if network is not None and address:
             taken = (*taken, (network.id, address))
-        screen.box.close()
+        screen.dialog.close()
 
-        def refused(sentence: str, flag: str, original: str) -> None:
-            form.refuse(sentence, flag, f"the engine: {original}" if original and original not in sentence else "")
-            in_use = "already in use" in f"{sentence} {original}".lower()
-            screen.asking.offer(ConnectBox(screen, key, form, taken if in_use else self._taken))
+        def refused(message: str, flag: str, original: str) -> None:
+            form.refuse(message, flag, f"the engine: {original}" if original and original not in message else "")
+            in_use = "already in use" in f"{message} {original}".lower()
+            screen.prompts.offer(ConnectDialog(screen, key, form, taken if in_use else self._taken))
 
-        name = network.name if network is not None else judged.request.network
-        title = f"Connect {judged.request.container} to {name}"
+        name = network.name if network is not None else validation.request.network
+        title = f"Connect {validation.request.container} to {name}"
         on = ChangeCallbacks(refused=refused)
-        screen.change_flow.request(judged.request, (key,), node=node_id, title=title, on=on)
+        screen.change_flow.request(validation.request, (key,), node=node_id, title=title, on=on)
 
 
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:

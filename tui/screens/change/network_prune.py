@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from backends.change.cli.flag_error import BadCommand
-from backends.change.network.prune import Goes, pruning
+from backends.change.network.prune import UnusedNetwork, plan_pruning
 from backends.change.network.requests import NetworkRemove
 from backends.change.network.users import name_of
 from backends.change.pruning import default_matcher
@@ -17,10 +17,10 @@ from backends.network_survey import Survey, survey
 from backends.state.wording import listing, plural
 from tui.details.network.prune import prune_rows, summary_rows
 from tui.frame.line_edit import LineEdit
-from tui.screens.box import Button, Content
-from tui.screens.change.plan_box import TypedWord
+from tui.screens.change.plan_dialog import TypedWord
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line, line
 
 #: Ages that ``t`` goes through, in seconds: any, an hour, a day, a week, thirty days.
@@ -30,75 +30,75 @@ AGES = (0.0, 3600.0, 86400.0, 7 * 86400.0, 30 * 86400.0)
 async def open_prune(screen: ScreenUi, label: str = "") -> None:
     """Asks every node that is connected, then shows it."""
     try:
-        screen.change_flow.changer.refuse()
+        screen.change_flow.changer.require_writable()
     except ReadOnly as error:
-        screen.say(str(error), bad=True)
+        screen.show_message(str(error), bad=True)
         return
     screen.hint("checking which networks are in use")
     try:
-        found = await survey(screen.cluster)
-        box = PruneBox(screen, found, label)
+        result = await survey(screen.cluster)
+        dialog = PruneDialog(screen, result, label)
     except BadCommand as refused:
-        screen.say(f"{refused.errors[0].sentence}.", bad=True)
+        screen.show_message(f"{refused.errors[0].message}.", bad=True)
         return
     except BackendError as error:
-        screen.say(f"{error} {error.hint}".strip(), bad=True)
+        screen.show_message(f"{error} {error.hint}".strip(), bad=True)
         return
     screen.hint("")
-    screen.asking.offer(box)
+    screen.prompts.offer(dialog)
 
 
 @dataclass(slots=True)
-class Sent:
+class PruneProgress:
     """Progress of a prune."""
 
     done: list[str] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
 
 
-class PruneBox(Content):
+class PruneDialog(Dialog):
     """Cancel has the focus; in production the verb is typed first."""
 
     docked = False
     width = 122
     tone = "warn"
 
-    def __init__(self, screen: ScreenUi, found: Survey, label: str = "") -> None:
+    def __init__(self, screen: ScreenUi, result: Survey, label: str = "") -> None:
         super().__init__()
-        self._screen, self._found = screen, found
+        self._screen, self._survey = screen, result
         self._age, self._label = 0.0, label
-        self._allowed = default_matcher(found.snapshot)
+        self._allowed = default_matcher(result.snapshot)
         self._typing_label = False
         self._edit = LineEdit.of(label)
         self._typed = TypedWord("prune", "PRODUCTION") if screen.session.mark == "production" else None
         self.fields = 1 if self._typed is not None else 0
         self._row = 0
-        self._look()
-        self._marked = {goes.network.id for goes in self._pruning.goes if goes.marked}
+        self._update_candidates()
+        self._marked = {candidate.network.id for candidate in self._pruning.unused if candidate.marked}
         # The list has the keys first: in production the word is typed when what goes has been seen.
         self.at = self.fields
 
-    def _look(self) -> None:
-        screen, found = self._screen, self._found
-        self._pruning = pruning(
-            found.snapshot,
-            found.asked,
-            found.missing,
+    def _update_candidates(self) -> None:
+        screen, result = self._screen, self._survey
+        self._pruning = plan_pruning(
+            result.snapshot,
+            result.responded,
+            result.missing,
             now=screen.session.clock(),
             older=self._age,
             label=self._label,
             allowed=self._allowed,
         )
-        self._row = max(0, min(self._row, len(self._pruning.goes) - 1))
+        self._row = max(0, min(self._row, len(self._pruning.unused) - 1))
 
     @property
-    def going(self) -> list[Goes]:
+    def selected(self) -> list[UnusedNetwork]:
         """Marked networks that match the age and the label."""
-        return [goes for goes in self._pruning.goes if goes.network.id in self._marked]
+        return [candidate for candidate in self._pruning.unused if candidate.network.id in self._marked]
 
     @property
-    def _open(self) -> bool:
-        return bool(self.going) and (self._typed is None or self._typed.is_typed)
+    def _can_confirm(self) -> bool:
+        return bool(self.selected) and (self._typed is None or self._typed.is_typed)
 
     @property
     def typing(self) -> bool:
@@ -110,30 +110,33 @@ class PruneBox(Content):
     def note(self) -> str:
         return "nothing has been done yet"
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
-        goes = self._pruning.goes
-        here = goes[self._row].network.id if goes else ""
-        rows, _ = prune_rows(self._pruning, self._marked, here, moment.now, cells)
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        candidates = self._pruning.unused
+        cursor_id = candidates[self._row].network.id if candidates else ""
+        rows, _ = prune_rows(self._pruning, self._marked, cursor_id, ctx.now, cells)
         return [BLANK, *rows]
 
-    def foot(self, moment: Moment, cells: int) -> Sequence[Line]:
-        rows: list[Line] = [(("─" * cells, "line"),), *summary_rows(self.going, self._age, self._label, cells)]
-        nodes = len(self._found.snapshot.nodes)
-        asked = f"{len(self._found.asked)} of {nodes} nodes checked" if nodes > 1 else ""
+    def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        rows: list[Line] = [(("─" * cells, "line"),), *summary_rows(self.selected, self._age, self._label, cells)]
+        nodes = len(self._survey.snapshot.nodes)
+        coverage = f"{len(self._survey.responded)} of {nodes} nodes checked" if nodes > 1 else ""
         if self._typing_label:
             before, at, after = self._edit.parts
             rows.append(line(("label     ", "muted"), (before, "strong bold"), (at or " ", "reverse"), after))
         else:
             rows.append(
-                line(("t", "strong bold"), " older than   ", ("=", "strong bold"), " label   ", (asked, "muted"))
+                line(("t", "strong bold"), " older than   ", ("=", "strong bold"), " label   ", (coverage, "muted"))
             )
         if self._typed is not None:
             rows.append(self._typed.row(self.at == 0))
         return rows
 
     def buttons(self) -> Sequence[Button]:
-        label = f"Remove {plural(len(self.going), 'network')}"
-        return (Button("Cancel", "cancel"), Button(label, "go") if self._open else Button(f"({label})", "closed"))
+        label = f"Remove {plural(len(self.selected), 'network')}"
+        return (
+            Button("Cancel", "cancel"),
+            Button(label, "go") if self._can_confirm else Button(f"({label})", "closed"),
+        )
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (
@@ -146,12 +149,12 @@ class PruneBox(Content):
 
     # Keys
 
-    def first(self, key: str, character: str | None) -> bool:
+    def intercept_key(self, key: str, character: str | None) -> bool:
         if not self._typing_label:
             return False
         if key in ("enter", "tab"):
             self._typing_label, self._label = False, self._edit.text.strip()
-            self._look()
+            self._update_candidates()
         elif key == "escape":
             self._typing_label = False
         else:
@@ -159,23 +162,23 @@ class PruneBox(Content):
         return True
 
     def press(self, key: str, character: str | None) -> bool:
-        goes = self._pruning.goes
+        candidates = self._pruning.unused
         if self._typed is not None and self.at == 0 and key not in ("up", "down", "pageup", "pagedown"):
             if key == "enter":
-                self.chosen("go" if self._open else "closed")
+                self.on_button("go" if self._can_confirm else "closed")
             else:
                 self._typed.press(key, character)
             return True
-        if key in ("down", "up", "j", "k") and goes:
+        if key in ("down", "up", "j", "k") and candidates:
             step = 1 if key in ("down", "j") else -1
-            self._row = max(0, min(self._row + step, len(goes) - 1))
-        elif key == "space" and goes:
-            self._marked ^= {goes[self._row].network.id}
-            self._row = min(self._row + 1, len(goes) - 1)
+            self._row = max(0, min(self._row + step, len(candidates) - 1))
+        elif key == "space" and candidates:
+            self._marked ^= {candidates[self._row].network.id}
+            self._row = min(self._row + 1, len(candidates) - 1)
         elif key == "t":
             at = AGES.index(self._age) if self._age in AGES else 0
             self._age = AGES[(at + 1) % len(AGES)]
-            self._look()
+            self._update_candidates()
         elif key in ("equals_sign", "="):
             self._typing_label, self._edit = True, LineEdit.of(self._label)
         else:
@@ -187,64 +190,64 @@ class PruneBox(Content):
         if self._typing_label:
             self._edit = self._edit.insert(text)
 
-    def chosen(self, act: str) -> None:
+    def on_button(self, act: str) -> None:
         screen = self._screen
         if act == "closed":
-            if not self.going:
+            if not self.selected:
                 screen.hint("nothing is marked: space marks a network")
             else:
                 screen.hint("type prune first")
                 self.at = 0
             return
-        screen.box.close()
+        screen.dialog.close()
         if act == "go":
-            screen.begin(self._send(self.going), "prune")
+            screen.start_task(self._send(self.selected), "prune")
         else:
             screen.hint("cancelled, nothing was sent")
 
     # Sending
 
-    async def _send(self, going: Sequence[Goes]) -> None:
+    async def _send(self, selected: Sequence[UnusedNetwork]) -> None:
         """Asks once more, then removes each by its name on its own node; what fails is said, the rest goes on."""
-        screen, sent = self._screen, Sent()
+        screen, progress = self._screen, PruneProgress()
         screen.hint("checking again which networks are in use")
         try:
             fresh = await survey(screen.cluster)
         except BackendError as error:
-            screen.say(f"{error} {error.hint}".strip(), bad=True)
+            screen.show_message(f"{error} {error.hint}".strip(), bad=True)
             return
-        now = pruning(fresh.snapshot, fresh.asked, fresh.missing, now=screen.session.clock())
-        idle = {goes.network.id for goes in now.goes}
-        for goes in going:
-            if goes.network.id in idle:
-                screen.hint(f"removing {goes.network.name} on {goes.node}")
-                await self._one(goes, fresh.snapshot, sent)
-            elif goes.network.id in fresh.snapshot.networks:
-                sent.failed.append(f"{goes.network.name} is in use now, and stays")
+        now = plan_pruning(fresh.snapshot, fresh.responded, fresh.missing, now=screen.session.clock())
+        idle = {candidate.network.id for candidate in now.unused}
+        for candidate in selected:
+            if candidate.network.id in idle:
+                screen.hint(f"removing {candidate.network.name} on {candidate.node}")
+                await self._remove(candidate, fresh.snapshot, progress)
+            elif candidate.network.id in fresh.snapshot.networks:
+                progress.failed.append(f"{candidate.network.name} is in use now, and stays")
         screen.hint("")
-        said = f"{plural(len(sent.done), 'network')} removed" if sent.done else "No network was removed"
-        if sent.failed:
-            screen.say(f"{said}; {'; '.join(sent.failed)}.", bad=True)
+        summary = f"{plural(len(progress.done), 'network')} removed" if progress.done else "No network was removed"
+        if progress.failed:
+            screen.show_message(f"{summary}; {'; '.join(progress.failed)}.", bad=True)
         else:
-            screen.say(f"{said}: {listing(sent.done, 3)}.")
+            screen.show_message(f"{summary}: {listing(progress.done, 3)}.")
 
-    async def _one(self, goes: Goes, known: Snapshot, sent: Sent) -> None:
+    async def _remove(self, candidate: UnusedNetwork, snapshot: Snapshot, progress: PruneProgress) -> None:
         from backends.change.run.changer import Prepared
 
-        name = goes.network.name
-        request = NetworkRemove(names=(name_of(goes.network, known),), node=goes.network.node_id)
+        name = candidate.network.name
+        request = NetworkRemove(names=(name_of(candidate.network, snapshot),), node=candidate.network.node_id)
         try:
-            changer = await self._screen.change_flow.changer.at(request, just_seen=known)
-            prepared = await changer.prepare(request, meant=(goes.network.key,))
+            changer = await self._screen.change_flow.changer.for_request(request, recent_snapshot=snapshot)
+            prepared = await changer.prepare(request, expected=(candidate.network.key,))
             if not isinstance(prepared, Prepared):
-                sent.failed.append(f"{name}: {prepared[0].sentence}")
+                progress.failed.append(f"{name}: {prepared[0].message}")
                 return
-            with self._screen.change_flow.in_flight(f"Remove {name} on {goes.node}"):
-                outcome = await changer.take(prepared)
+            with self._screen.change_flow.in_flight(f"Remove {name} on {candidate.node}"):
+                outcome = await changer.submit(prepared)
         except (BackendError, OSError) as error:
-            sent.failed.append(f"{name}: {str(error).rstrip('.')}")
+            progress.failed.append(f"{name}: {str(error).rstrip('.')}")
             return
         if outcome.state is OutcomeState.DONE:
-            sent.done.append(name)
+            progress.done.append(name)
         else:
-            sent.failed.append(f"{name}: {outcome.sentence.rstrip('.')}")
+            progress.failed.append(f"{name}: {outcome.message.rstrip('.')}")

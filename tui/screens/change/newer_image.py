@@ -11,23 +11,28 @@ from tui.actions.objects import get
 from tui.screens.protocol import ScreenUi
 
 
-async def tell_newer(screen: ScreenUi, keys: Sequence[Key]) -> None:
+async def report_newer_images(screen: ScreenUi, keys: Sequence[Key]) -> None:
     """Asks, and says it in one sentence."""
-    found = [get(screen.cluster.snapshot, key) for key in keys]
-    things = [one for one in found if isinstance(one, Service | Container | Image)]
-    screen.hint(f"asking the registry for {plural(len(things), 'image')}")
-    told = await compare(screen.cluster, things)
-    newer, unknown = [one for one in told if one.newer], [f"{one.name}: {one.problem}" for one in told if one.problem]
+    objects = [get(screen.cluster.snapshot, key) for key in keys]
+    candidates = [one for one in objects if isinstance(one, Service | Container | Image)]
+    screen.hint(f"asking the registry for {plural(len(candidates), 'image')}")
+    results = await compare(screen.cluster, candidates)
+    newer, unknown = (
+        [one for one in results if one.newer],
+        [f"{one.name}: {one.problem}" for one in results if one.problem],
+    )
     screen.hint("")
     if newer:
         images = sorted({one.image for one in newer})
         names = sorted({one.name for one in newer} - {*images})
-        way = {
+        advice = {
             Kind.SERVICE: f":image {newer[0].name} {newer[0].image} takes it",
             Kind.IMAGE: "pull it again, or on all nodes by :fetch",
         }.get(keys[0].kind, "pull it, and create the container again")
-        screen.say(f"There is a newer {listing(images)}{f' for {listing(names)}' if names else ''}; {way}.", bad=True)
+        screen.show_message(
+            f"There is a newer {listing(images)}{f' for {listing(names)}' if names else ''}; {advice}.", bad=True
+        )
     elif unknown:
-        screen.say(f"{listing(unknown)}.", bad=True)
+        screen.show_message(f"{listing(unknown)}.", bad=True)
     else:
-        screen.say(f"{listing([one.name for one in told])}: no newer image")
+        screen.show_message(f"{listing([one.name for one in results])}: no newer image")

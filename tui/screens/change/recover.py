@@ -10,39 +10,39 @@ from backends.change.run.recovery import Unfinished, discard, find_unfinished
 from backends.change.run.unfinished import InUse
 from backends.model import LinkState
 from backends.state.wording import duration
-from tui.screens.prompt import Asked
+from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
 from tui.text.fit import wrap
 from tui.text.span import Line
 
 #: Seconds between two looks at whether the engine has answered.
-_LOOKS = 0.5
+_POLL_INTERVAL = 0.5
 
 
-async def offer_recovery(screen: ScreenUi, *, asked: bool) -> None:
+async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
     """Offers the interrupted changes of this cluster, the newest first. Unless ``asked``, it says nothing of none."""
     session, flow = screen.session, screen.change_flow
-    while (known := session.cluster.snapshot).link.state is not LinkState.LIVE or known.engine is None:
-        if asked or screen.session is not session:
-            screen.hint("the engine does not answer" if asked else "")
+    while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:
+        if explicit or screen.session is not session:
+            screen.hint("the engine does not answer" if explicit else "")
             return
-        await asyncio.sleep(_LOOKS)
+        await asyncio.sleep(_POLL_INTERVAL)
     changes, unreadable = await find_unfinished(flow.changer)
     if screen.session is not session:
         return
     if unreadable:
-        path = folders.short(str(unreadable[0]))
-        screen.say(f"{path} is damaged, or was written by another user or a newer dnet-tui.", bad=True)
-    elif asked and not changes:
+        path = folders.abbreviate(str(unreadable[0]))
+        screen.show_message(f"{path} is damaged, or was written by another user or a newer dnet-tui.", bad=True)
+    elif explicit and not changes:
         screen.hint("no change is unfinished")
     if changes and session.readonly:
         screen.toast.add(f"{changes[-1].record.title} is half done; a session that is not read-only can recover it.")
     elif changes:
-        screen.asking.offer(WaysOut(screen, changes))
+        screen.prompts.offer(RecoveryPrompt(screen, changes))
 
 
-class WaysOut(Asked):
+class RecoveryPrompt(Prompt):
     """``f`` and ``u`` open a plan; nothing is sent from here."""
 
     def __init__(self, screen: ScreenUi, changes: Sequence[Unfinished]) -> None:
@@ -71,7 +71,7 @@ class WaysOut(Asked):
         others = (("tab", "next"),) if len(self._changes) > 1 else ()
         return (("f", "finishes"), ("u", "undoes"), ("d", "discards"), *others)
 
-    def escapes(self) -> str:
+    def escape_label(self) -> str:
         return "later"
 
     def press(self, key: str, character: str | None) -> None:
@@ -83,23 +83,23 @@ class WaysOut(Asked):
         elif key in ("f", "u"):
             request = self._change.request(undo=key == "u")
             if isinstance(request, str):
-                screen.say(request, bad=True)
+                screen.show_message(request, bad=True)
             else:
                 screen.prompt_pane.close()
                 self._flow.request(request, ())
         elif key == "d":
-            sentence = "The cluster stays as it is, half changed, and this is not offered again."
+            message = "The cluster stays as it is, half changed, and this is not offered again."
             title = f"Discard the record of {self._change.record.title}?"
-            screen.prompt_pane.open(YesNo(screen, title, (sentence,), "discards it", self._discard))
+            screen.prompt_pane.open(YesNo(screen, title, (message,), "discards it", self._discard))
         else:
             # Whoever types another key means something else, and an "f" or a "d" may follow.
-            screen.hearing.interrupt()
+            screen.input_guard.interrupt()
             screen.hint("f finishes, u undoes, esc leaves it for later")
 
     def _discard(self, yes: bool) -> None:
         try:
             if yes:
                 discard(self._flow.changer, self._change)
-                self._screen.say("Discarded; the cluster stays as it is")
+                self._screen.show_message("Discarded; the cluster stays as it is")
         except InUse as error:
-            self._screen.say(str(error), bad=True)
+            self._screen.show_message(str(error), bad=True)

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import shutil
 
-from tui.screens.own_command import WAITS
+from tui.screens.custom_command import RUN_AND_WAIT
 from tui.screens.protocol import ScreenUi
-from tui.terminal.editor import EditorError, lend
+from tui.terminal.editor import EditorError, run_in_terminal
 
 
 async def login(screen: ScreenUi, registry: str) -> None:
     """Lends the terminal to it. The engine that is shown asks the registry."""
     if shutil.which("docker") is None:
-        screen.say("docker login keeps the credentials, and there is no docker CLI on this machine.", bad=True)
+        screen.show_message("docker login keeps the credentials, and there is no docker CLI on this machine.", bad=True)
         return
     socket = getattr(screen.cluster.engine, "socket_path", "")
-    words = ["docker", *(["-H", f"unix://{socket}"] if socket else []), "login", *([registry] if registry else [])]
+    args = ["docker", *(["-H", f"unix://{socket}"] if socket else []), "login", *([registry] if registry else [])]
     try:
-        code = await lend(screen.dnet, "sh", "-c", WAITS, "sh", *words)
+        code = await run_in_terminal(screen.dnet, "sh", "-c", RUN_AND_WAIT, "sh", *args)
     except EditorError as error:
-        screen.say(str(error), bad=True)
+        screen.show_message(str(error), bad=True)
         return
     name = registry or "Docker Hub"
-    screen.say(f"No login to {name}." if code else f"logged in to {name}", bad=bool(code))
+    screen.show_message(f"No login to {name}." if code else f"logged in to {name}", bad=bool(code))

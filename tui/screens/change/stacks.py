@@ -6,8 +6,8 @@ from pathlib import Path
 
 from backends import folders, quoting
 from backends.change.stack.compile import swarm_id
-from backends.change.stack.memory import recall
-from backends.change.stack.written import compose_file
+from backends.change.stack.export import compose_file
+from backends.change.stack.last_deploy import load_deploy
 from backends.change.steps import Recorder
 from backends.errors import BackendError
 from tui.screens.protocol import ScreenUi
@@ -17,9 +17,9 @@ async def redeploy(screen: ScreenUi, name: str) -> None:
     """Plans the command of the last deploy again; asks for the file of a stack that was not deployed from here."""
     changer = screen.change_flow.changer
     try:
-        last = recall(changer.surroundings.state, await swarm_id(Recorder(changer.engine)), name)
+        last = load_deploy(changer.environment.state, await swarm_id(Recorder(changer.engine)), name)
     except BackendError as error:
-        screen.say(f"{error} {error.hint}".strip(), bad=True)
+        screen.show_message(f"{error} {error.hint}".strip(), bad=True)
         return
     if last.line:
         screen.change(last.line, targets=(), typed=last.line)
@@ -30,16 +30,16 @@ async def redeploy(screen: ScreenUi, name: str) -> None:
 
 async def write_compose(screen: ScreenUi, name: str, file: str) -> None:
     """Writes a stack's compose file, with the content of its configs beside it. Overwrites nothing."""
-    path = Path(screen.change_flow.changer.surroundings.absolute(folders.whole(file or f"{name}.yaml")))
+    path = Path(screen.change_flow.changer.environment.absolute(folders.expand(file or f"{name}.yaml")))
     try:
         written = await compose_file(Recorder(screen.change_flow.changer.engine), name)
         written.write(path)
     except BackendError as error:
-        screen.say(f"{error} {error.hint}".strip(), bad=True)
+        screen.show_message(f"{error} {error.hint}".strip(), bad=True)
     except FileExistsError as error:
-        screen.say(f"{error.filename} is there already; :compose FILE writes another one.", bad=True)
+        screen.show_message(f"{error.filename} is there already; :compose FILE writes another one.", bad=True)
     except OSError as error:
-        screen.say(f"{error.filename or path} cannot be written: {error.strerror}.", bad=True)
+        screen.show_message(f"{error.filename or path} cannot be written: {error.strerror}.", bad=True)
     else:
         more = f"; left out: {', '.join(written.lost)}" if written.lost else ""
-        screen.say(f"{folders.short(str(path))} is written{more}", bad=bool(more))
+        screen.show_message(f"{folders.abbreviate(str(path))} is written{more}", bad=bool(more))

@@ -10,8 +10,8 @@ from backends.change.line import redacted_line
 from backends.change.request import Request
 from backends.change.verbs import verb_of
 from backends.state.wording import listing
-from tui.screens.change.leaving import SentChange, Underway
-from tui.screens.prompt import Asked
+from tui.screens.change.quitting import ActiveChanges, SentChange
+from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.text.fit import cut_line, cut_text, width
 from tui.text.span import Line, line
@@ -21,48 +21,48 @@ T = TypeVar("T")
 #: Seconds after which it is shown that the engine is being asked: an answer that comes sooner needs no row.
 SHOWN_AFTER = 0.1
 #: Seconds after which it is said once more that the engine has not answered.
-_PATIENCE = 3
+_REMINDER_INTERVAL = 3
 
 
-class GivenUp(Exception):
+class PlanningCancelled(Exception):
     """The user did not want to wait any more; nothing was sent."""
 
 
-class WaitingForPlan(Asked):
+class WaitingForPlan(Prompt):
     """The engine is being asked what a change would do. Keys go on to the page: nothing is asked of the user."""
 
     takes_keys = False
 
-    def __init__(self, screen: ScreenUi, request: Request, underway: Underway) -> None:
+    def __init__(self, screen: ScreenUi, request: Request, underway: ActiveChanges) -> None:
         self._screen, self._session, self._underway = screen, screen.session, underway
         words = verb_of(request).words
         self._title = " ".join(words).capitalize()
         self._names = listing(request.subjects) or words[0]
         self.line = redacted_line(request)
-        self._begun = asyncio.get_running_loop().time()
+        self._started = asyncio.get_running_loop().time()
         self._work: asyncio.Future[Any] | None = None
-        self._given_up = False
+        self._cancelled = False
 
     async def result(self, work: Awaitable[T]) -> T:
         """The answer; raises ``GivenUp`` where the user gave up or another engine is shown by now, and whatever the
         work raises."""
-        self._work = doing = asyncio.ensure_future(work)
+        self._work = future = asyncio.ensure_future(work)
         self._underway.planned.append(self)
-        showing = self._screen.begin(self._show(), "waiting")
+        showing = self._screen.start_task(self._show(), "waiting")
         try:
-            found: T = await doing
+            value: T = await future
             if self._screen.session is not self._session:
-                raise GivenUp
-            return found
+                raise PlanningCancelled
+            return value
         except asyncio.CancelledError:
-            doing.cancel()
-            if self._given_up:
-                raise GivenUp from None
+            future.cancel()
+            if self._cancelled:
+                raise PlanningCancelled from None
             raise
         finally:
             showing.cancel()
             self._underway.planned.remove(self)
-            if self._screen.prompt_pane.asked is self:
+            if self._screen.prompt_pane.prompt is self:
                 self._screen.prompt_pane.close()
 
     async def _show(self) -> None:
@@ -70,10 +70,10 @@ class WaitingForPlan(Asked):
         screen, pane = self._screen, self._screen.prompt_pane
         while True:
             if screen.session is not self._session:
-                self.left()
-            elif pane.asked is self:
-                pane.again()
-            elif pane.is_open or screen.box.has_keys:
+                self.on_dismiss()
+            elif pane.prompt is self:
+                pane.redraw()
+            elif pane.is_open or screen.dialog.has_keys:
                 # An open question or line keeps its rows and its keys.
                 screen.hint(f"asking the engine for {cut_text(self._names, 30, 'm')} … {self._seconds} s")
             else:
@@ -82,7 +82,7 @@ class WaitingForPlan(Asked):
 
     @property
     def _seconds(self) -> int:
-        return int(asyncio.get_running_loop().time() - self._begun)
+        return int(asyncio.get_running_loop().time() - self._started)
 
     def title(self) -> str:
         return self._title
@@ -96,27 +96,27 @@ class WaitingForPlan(Asked):
         row = line(("asking the engine for ", "muted"), (names, "strong"), (f" … {self._seconds} s", ""))
         return (row, cut_line(line(("Nothing has been sent.", "muted")), cells))
 
-    def escapes(self) -> str:
+    def escape_label(self) -> str:
         return "gives up"
 
-    def left(self) -> None:
-        self._given_up = True
+    def on_dismiss(self) -> None:
+        self._cancelled = True
         if self._work is not None:
             self._work.cancel()
 
 
-async def unanswered(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
+async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
     """Says that a change was sent, for as long as the engine says nothing; ends by being cancelled. One that
     ``takes_time`` is answered only when it is done; one of several parts says again and again how it stands."""
-    words = "under way" if takes_time else "no answer"
+    state = "under way" if takes_time else "no answer"
     seconds = 0
     while True:
-        if not change.asking and not change.status:
-            screen.hint(f"{change.title}: sent" + (f", {words} for {seconds} s" if seconds else ""))
-        elif change.together and not change.asking:
+        if not change.awaiting_answer and not change.status:
+            screen.hint(f"{change.title}: sent" + (f", {state} for {seconds} s" if seconds else ""))
+        elif change.all_or_none and not change.awaiting_answer:
             screen.hint(f"{seconds} s, {change.status}")
-        await asyncio.sleep(_PATIENCE)
-        seconds += _PATIENCE
+        await asyncio.sleep(_REMINDER_INTERVAL)
+        seconds += _REMINDER_INTERVAL
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:

@@ -11,38 +11,38 @@ from tui.forms.fields import all_fields
 from tui.forms.merging import EditMerge, MergeRow, Side, merge
 from tui.forms.model import Form
 from tui.look.symbols import sym
-from tui.screens.box import Button, Content
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 
 #: Automatic updates of an edit after concurrent changes that touch no field of it.
-_REBASES = 3
+_MAX_REBASES = 3
 
 
 def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send: Callable[[], None]) -> None:
     """Merges a form with a concurrent change and sends it again; asks where both changed the same value."""
-    found = merge(form, outcome)
-    if found is None:
-        screen.say(f"{outcome.sentence} {outcome.hint}".strip(), bad=True)
+    merged = merge(form, outcome)
+    if merged is None:
+        screen.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
         return
 
     def send_merged(choices: Mapping[int, Side]) -> None:
-        form.rebase(found.now, found.values(choices))
+        form.rebase(merged.now, merged.values(choices))
         send()
 
     if not is_open:
-        screen.say(f"{outcome.sentence} The form is kept as a draft; nothing was sent.", bad=True)
-    elif all(row.default is Side.YOURS for row in found.rows) and form.rebased < _REBASES:
+        screen.show_message(f"{outcome.message} The form is kept as a draft; nothing was sent.", bad=True)
+    elif all(row.default is Side.YOURS for row in merged.rows) and form.rebased < _MAX_REBASES:
         form.rebased += 1
         send_merged({})
     else:
         error = outcome.error.original if outcome.error is not None else ""
-        screen.asking.offer(ConflictContent(screen, found, error, send_merged))
+        screen.prompts.offer(ConflictDialog(screen, merged, error, send_merged))
 
 
-class ConflictContent(Content):
+class ConflictDialog(Dialog):
     """The default button keeps the draft; sending needs a choice for each conflict."""
 
     docked = False
@@ -53,7 +53,7 @@ class ConflictContent(Content):
     ) -> None:
         super().__init__()
         self._screen, self._merge, self._engine_error, self._send = screen, merge, engine_error, send
-        self._name, self._found = merge.now.name, merge.rows
+        self._name, self._rows = merge.now.name, merge.rows
         self._choices: dict[int, Side] = {}
         self._row = 0
         self.fields = 1 if self._conflicts else 0
@@ -61,10 +61,10 @@ class ConflictContent(Content):
 
     @property
     def _conflicts(self) -> int:
-        return sum(1 for row in self._found if row.conflict)
+        return sum(1 for row in self._rows if row.conflict)
 
     @property
-    def _left(self) -> int:
+    def _unresolved(self) -> int:
         return self._conflicts - len(self._choices)
 
     @property
@@ -77,7 +77,7 @@ class ConflictContent(Content):
     def note(self) -> str:
         return "nothing has been sent"
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         read = self._merge.form.gathered.original
         rows: list[Line] = [
             BLANK,
@@ -88,20 +88,20 @@ class ConflictContent(Content):
             rows.append(cut_line(line(("engine says ", "muted"), self._engine_error), cells))
         widths = _widths(cells)
         if self._conflicts:
-            rows += [BLANK, _heading("Both changed", "choose one for each", cells), _row(_HEADS, widths, "faint")]
-            for number, row in enumerate(self._found[: self._conflicts]):
+            rows += [BLANK, _heading("Both changed", "choose one for each", cells), _row(_HEADERS, widths, "faint")]
+            for number, row in enumerate(self._rows[: self._conflicts]):
                 rows += self._conflict(number, row, widths, cells)
-        others = self._found[self._conflicts :]
+        others = self._rows[self._conflicts :]
         if others:
             rows += [BLANK, _heading("Only one changed", "merged automatically", cells)]
             if not self._conflicts:
-                rows.append(_row(_HEADS, widths, "faint"))
+                rows.append(_row(_HEADERS, widths, "faint"))
             for row in others:
                 side = row.default.value if row.default is not None else ""
                 rows.append(line("  ", _row((*self._cells(row), side), widths, "")))
         text = self._merge.line(self._choices)
-        if self._left:
-            note = f"{plural(self._left, 'choice')} left"
+        if self._unresolved:
+            note = f"{plural(self._unresolved, 'choice')} left"
         elif not text:
             note = "nothing to send: it already has these values"
         else:
@@ -111,31 +111,31 @@ class ConflictContent(Content):
         return rows
 
     def _conflict(self, number: int, row: MergeRow, widths: Sequence[int], cells: int) -> list[Line]:
-        here = self.at == 0 and number == self._row
+        selected = self.at == 0 and number == self._row
         choice = self._choices.get(number)
         theirs, yours = self._key("theirs"), self._key("yours")
-        open_ = f"?  {theirs} theirs  {yours} yours"
-        open_ = open_ if widths[-1] > len(open_) else f"? {theirs} or {yours}"
-        takes = f"{sym('check')} {choice.value}" if choice is not None else open_
-        shown = _row((*self._cells(row), takes), widths, "strong bold" if here else "")
-        base = line((sym("cursor") if here else " ", "accent"), " ", shown)
-        found = [tuple((t, f"{s} on_sel") for t, s in cut_line(base, cells)) if here else base]
-        if row.beside:
-            text = f"{row.key} is used twice: {self._key('both')} takes both, yours as {row.beside}"
-            found.append(cut_line(((" " * (2 + widths[0]) + text, "muted"),), cells))
-        return found
+        undecided = f"?  {theirs} theirs  {yours} yours"
+        undecided = undecided if widths[-1] > len(undecided) else f"? {theirs} or {yours}"
+        decision = f"{sym('check')} {choice.value}" if choice is not None else undecided
+        shown = _row((*self._cells(row), decision), widths, "strong bold" if selected else "")
+        base = line((sym("cursor") if selected else " ", "accent"), " ", shown)
+        lines = [tuple((t, f"{s} on_sel") for t, s in cut_line(base, cells)) if selected else base]
+        if row.renamed:
+            text = f"{row.key} is used twice: {self._key('both')} takes both, yours as {row.renamed}"
+            lines.append(cut_line(((" " * (2 + widths[0]) + text, "muted"),), cells))
+        return lines
 
     def _cells(self, row: MergeRow) -> tuple[str, str, str, str]:
         field = all_fields(self._merge.form.spec).get(row.field)
         name = f"{field.label if field is not None else row.field} {row.key}".strip()
-        read, theirs, yours = (", ".join(side) or "none" for side in (row.read, row.theirs, row.yours))
+        read, theirs, yours = (", ".join(side) or "none" for side in (row.base, row.theirs, row.yours))
         return name, read, theirs, yours
 
     def buttons(self) -> Sequence[Button]:
-        open_ = self._left == 0
+        resolved = self._unresolved == 0
         return (
             Button("Keep as draft", "cancel"),
-            Button(f"Update {self._name}" if open_ else f"({plural(self._left, 'choice')} left)", "go"),
+            Button(f"Update {self._name}" if resolved else f"({plural(self._unresolved, 'choice')} left)", "go"),
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -172,7 +172,7 @@ class ConflictContent(Content):
             "conflict.both": lambda: self._choose(Side.BOTH),
             "conflict.all-theirs": lambda: self._choose_all(Side.THEIRS),
             "conflict.all-yours": lambda: self._choose_all(Side.YOURS),
-            "conflict.send": lambda: self.chosen("go"),
+            "conflict.send": lambda: self.on_button("go"),
         }
 
     def _step(self, by: int) -> None:
@@ -183,24 +183,24 @@ class ConflictContent(Content):
         self._choices = dict.fromkeys(range(self._conflicts), side)
 
     def _choose(self, side: Side) -> None:
-        if self._conflicts and (side is not Side.BOTH or self._found[self._row].beside):
+        if self._conflicts and (side is not Side.BOTH or self._rows[self._row].renamed):
             self._choices[self._row] = side
             self._row = next((n for n in range(self._conflicts) if n not in self._choices), self._row)
 
-    def chosen(self, act: str) -> None:
-        if act == "go" and self._left:
-            ways = f"{self._key('theirs')} takes theirs, {self._key('yours')} yours"
-            self._screen.hint(f"{plural(self._left, 'choice')} left: {ways}")
+    def on_button(self, act: str) -> None:
+        if act == "go" and self._unresolved:
+            keys = f"{self._key('theirs')} takes theirs, {self._key('yours')} yours"
+            self._screen.hint(f"{plural(self._unresolved, 'choice')} left: {keys}")
             self.at = 0
             return
-        self._screen.box.close()
+        self._screen.dialog.close()
         if act == "go":
             self._send(dict(self._choices))
         else:
             self._screen.hint("kept as a draft, nothing was sent")
 
 
-_HEADS = ("VALUE", "YOU READ", "NOW", "YOURS", "TAKES")
+_HEADERS = ("VALUE", "YOU READ", "NOW", "YOURS", "TAKES")
 
 
 def _widths(cells: int) -> tuple[int, ...]:

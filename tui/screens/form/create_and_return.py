@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from backends import quoting
 from backends.change.run.outcome import Outcome
 from tui.forms.model import Form
-from tui.forms.registry import form_place
+from tui.forms.registry import form_location
 from tui.forms.spec import Values
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.protocol import ScreenUi
 
 
@@ -19,21 +19,21 @@ class CreateAndReturn:
     """A network form that returns to its origin; kept in ``ScreenUi.create_and_return``."""
 
     screen: ScreenUi
-    place: Place
+    location: Location
     """The form, with the docker command that fills it."""
     created: Callable[[str], None]
     """Called with the network's name after the return."""
     cancelled: Callable[[], None]
     """Called after a return without a network."""
-    origin: Place | None = None
+    origin: Location | None = None
     form: Form | None = None
     """Set once the form is open."""
     draft: Values = field(default_factory=dict)
     """An older draft that the line replaced in the form."""
 
-    def opened(self, place: Place, form: Form) -> None:
+    def opened(self, location: Location, form: Form) -> None:
         """Recognizes its form, and gives up when another one is opened."""
-        if self.form is None and place == self.place:
+        if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
             send = self.screen.keymap.key("form.send")
             self.screen.hint(f"{send} creates the network and returns; esc returns without it")
@@ -42,15 +42,15 @@ class CreateAndReturn:
 
     def closed(self) -> None:
         """Forgets the way back when the form was left without a network."""
-        if self.form is None or self.screen.past.place.view == "help":
+        if self.form is None or self.screen.nav.location.view == "help":
             return
         self.screen.create_and_return = None
-        if self.screen.past.place == self.origin:
+        if self.screen.nav.location == self.origin:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
         """Returns with the new network; ``False`` where the way back leads elsewhere."""
-        if self.screen.past.parent() != self.origin:
+        if self.screen.nav.parent() != self.origin:
             return False
         self.screen.create_and_return = None
         self.screen.back()
@@ -63,7 +63,7 @@ def create_network(
 ) -> None:
     """Opens the form of a new overlay network with its name filled in."""
     line = quoting.join(["docker", "network", "create", "--driver", "overlay", name])
-    flow = CreateAndReturn(screen, form_place("network-create", line=line), created, cancelled)
+    flow = CreateAndReturn(screen, form_location("network-create", line=line), created, cancelled)
     screen.create_and_return = flow
-    screen.go(flow.place)
-    flow.origin = screen.past.parent()
+    screen.go(flow.location)
+    flow.origin = screen.nav.parent()

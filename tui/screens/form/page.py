@@ -21,21 +21,30 @@ from backends.model import Key, Kind
 from tui.actions.objects import name_of
 from tui.bridge import Frame
 from tui.forms.drafts import DraftKey, Drafts, StoredDraft, draft_of
-from tui.forms.draw import Drawn, about_rows, button_row, command_rows, field_rows, find_rows, foot_row, section_rows
+from tui.forms.draw import (
+    RenderedFields,
+    about_rows,
+    button_row,
+    command_rows,
+    field_rows,
+    find_rows,
+    foot_row,
+    section_rows,
+)
 from tui.forms.fields import all_fields
-from tui.forms.keys import ACTS, modes, type_key
+from tui.forms.keys import HANDLERS, modes, type_key
 from tui.forms.model import Form, new_form
-from tui.forms.registry import BY_WORDS, form, form_place, split_argument
+from tui.forms.registry import BY_WORDS, form, form_location, split_argument
 from tui.forms.spec import FormSpec, FormView
 from tui.forms.values import pasted_line
 from tui.frame import tabs, titles
 from tui.frame.interest import ALWAYS
 from tui.frame.layout import Layout
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.form.create_and_return import create_network
 from tui.screens.own_keys import OwnKeysPage
 from tui.tables.registry import TABLES
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import clock
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
@@ -46,13 +55,13 @@ if TYPE_CHECKING:
     from tui.screens.change.flow import ChangeFlow
 
 #: Kinds whose changes judge the form anew; those of tasks wait for the next key.
-_JUDGED = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.SECRET, Kind.CONFIG, Kind.VOLUME, Kind.IMAGE})
+_VALIDATED_KINDS = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.SECRET, Kind.CONFIG, Kind.VOLUME, Kind.IMAGE})
 #: Seconds from a key to writing the draft to disk.
 SAVE_AFTER = 0.5
 #: Minimum width for sections and right column beside the fields.
-BESIDE = 120
+THREE_COLUMN_WIDTH = 120
 #: Minimum height for a blank line below each field.
-ROOMY = 38
+SPACIOUS_HEIGHT = 38
 #: Width of the list of sections, and of the right column at 160 cells.
 _SECTIONS, _SIDE = 25, 46
 _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
@@ -62,16 +71,16 @@ class FormPage(OwnKeysPage):
     """Shows the form of a place: its argument is the form's id and a docker command that fills it, its scope the edited
     object. Drafts are written to disk after each key, so that a lost SSH session loses nothing."""
 
-    def __init__(self, place: Place) -> None:
+    def __init__(self, location: Location) -> None:
         super().__init__("form")
-        self.place = place
+        self.location = location
         self.form: Form | None = None
         self.drafts: dict[DraftKey, Form] = {}
         """Forms left during this run."""
         self.stored = Drafts(None)
         """Drafts on disk."""
         self._key: DraftKey = ("", "", ())
-        self._moment: Moment | None = None
+        self._ctx: RenderContext | None = None
         self._restoring: StoredDraft | None = None
         """A draft from disk, until the edited object is read."""
         self._waiting: Request | None = None
@@ -81,7 +90,7 @@ class FormPage(OwnKeysPage):
         """True once the user was told that drafts cannot be saved."""
         self._side_only = False
         """True while the right column replaces the fields, on a narrow screen."""
-        self._drawn = Drawn((), (), (0, 0))
+        self._drawn = RenderedFields((), (), (0, 0))
         self.rule = TitleRule(id="form-title")
         self.sections = LinesView(id="form-sections", margin=0)
         self.fields = LinesView(id="form-fields", margin=0)
@@ -103,65 +112,65 @@ class FormPage(OwnKeysPage):
 
     # Opening and leaving
 
-    def open(self, place: Place, moment: Moment) -> None:
+    def open(self, location: Location, ctx: RenderContext) -> None:
         """Opens a new form, or its draft."""
         screen, session = self.ui, self.ui.session
-        name, filled = split_argument(place)
-        key = (session.endpoint or session.context, name, place.scope)
-        self._moment, self.place = moment, replace(place, argument=name)
+        name, filled = split_argument(location)
+        key = (session.endpoint or session.context, name, location.scope)
+        self._ctx, self.location = ctx, replace(location, argument=name)
         self.stored = Drafts(session.journal.parent / "drafts" if session.journal is not None else None)
         if key != self._key or self.form is None or filled:
-            self.keep_draft()
+            self.stash_draft()
             self._key = key
-            self._begin(name, moment)
+            self._load_form(name, ctx)
             if filled:
                 self.fill_line(filled)
         if screen.create_and_return is not None and self.form is not None:
-            screen.create_and_return.opened(place, self.form)
+            screen.create_and_return.opened(location, self.form)
         self._show()
 
-    def _begin(self, name: str, moment: Moment) -> None:
+    def _load_form(self, name: str, ctx: RenderContext) -> None:
         screen = self.ui
         self._restoring = self._waiting = None
         self._side_only = False
         self.form = draft = self.drafts.pop(self._key, None)
         if draft is not None:
-            draft.moment, draft.keys = moment, screen.keymap.own
+            draft.ctx, draft.keys = ctx, screen.keymap.own
             draft.relist()
             return
         spec = form(name)
-        spec = spec.for_cluster(spec, moment.snapshot)
-        self.form = new_form(spec, moment, screen.cluster.engine, screen.keymap.own)
-        if self.place.scope:
-            self.form.object_name = name_of(moment.snapshot, self.place.scope[-1])
+        spec = spec.for_cluster(spec, ctx.snapshot)
+        self.form = new_form(spec, ctx, screen.cluster.engine, screen.keymap.own)
+        if self.location.scope:
+            self.form.object_name = name_of(ctx.snapshot, self.location.scope[-1])
         self._restoring = self.stored.read(self._key)
         if not self.form.spec.edits:
             self._restore(self.form)
-        self.begin_gathering()
+        self.load_data()
 
     def _restore(self, current: Form) -> None:
         """Fills in the draft from disk and goes to a secret that has to be typed again."""
         draft, self._restoring = self._restoring, None
         if draft is None:
             return
-        current.fill(draft.over(current))
+        current.fill(draft.applied_to(current))
         current.draft_since = draft.when
-        for name in draft.left_out[:1]:
+        for name in draft.redacted_fields[:1]:
             current.go(name)
 
-    def begin_gathering(self, *, again: bool = False) -> None:
+    def load_data(self, *, reload: bool = False) -> None:
         """Asks the engine for the form's data."""
         if self.form is not None and self.form.spec.gather is not None:
-            self.ui.begin(self._gather(self.form), "form")
-        elif again:
+            self.ui.start_task(self._gather(self.form), "form")
+        elif reload:
             self.ui.hint("this form has nothing to read again")
 
     async def _gather(self, current: Form) -> None:
-        gathered = await current.spec.gathered(self.ui.cluster, self.place.scope)
+        gathered = await current.spec.gathered(self.ui.cluster, self.location.scope)
         if current is not self.form:
             return
         first = not current.ready
-        current.begin(gathered)
+        current.load(gathered)
         if gathered.original is not None:
             self._restore(current)
             waiting, self._waiting = self._waiting, None
@@ -173,18 +182,18 @@ class FormPage(OwnKeysPage):
 
     def frame(self, frame: Frame) -> None:
         """Judges the form anew after changes of the cluster."""
-        self._moment = frame.moment
+        self._ctx = frame.ctx
         if self.form is None:
             return
-        self.form.moment = frame.moment
+        self.form.ctx = frame.ctx
         changes = frame.changes
-        if changes is None or changes.links or (changes.kinds | {key.kind for key in changes.keys}) & _JUDGED:
+        if changes is None or changes.links or (changes.kinds | {key.kind for key in changes.keys}) & _VALIDATED_KINDS:
             self.form.relist()
             self._show()
 
     def close(self) -> None:
         """Keeps a draft."""
-        self.keep_draft()
+        self.stash_draft()
         if self.ui.create_and_return is not None:
             self.ui.create_and_return.closed()
 
@@ -195,11 +204,11 @@ class FormPage(OwnKeysPage):
 
     # Drafts
 
-    def keep_draft(self) -> None:
+    def stash_draft(self) -> None:
         """Puts the form aside until it is opened again."""
         self.save_draft()
         if self.form is not None and (self.form.touched or self.form.sending):
-            self.form.draft_since = self.form.draft_since or self.form.moment.now
+            self.form.draft_since = self.form.draft_since or self.form.ctx.now
             self.drafts[self._key] = self.form
         self.form = None
 
@@ -214,7 +223,7 @@ class FormPage(OwnKeysPage):
         if not current.touched:
             self.stored.drop(self._key)
             return
-        self.stored.write(self._key, draft_of(current, current.draft_since or current.moment.now))
+        self.stored.write(self._key, draft_of(current, current.draft_since or current.ctx.now))
         if self.stored.problem and not self._warned:
             self._warned = True
             self.ui.hint(f"the draft cannot be saved: {self.stored.problem}")
@@ -224,7 +233,7 @@ class FormPage(OwnKeysPage):
         self.save_draft()
 
     @property
-    def half_filled(self) -> str:
+    def unsent_warning(self) -> str:
         """Tells what becomes of an unsent form on quitting; empty without one."""
         current = self.form
         if current is None or current.sending or not current.touched:
@@ -233,7 +242,7 @@ class FormPage(OwnKeysPage):
         title = current.spec.title.capitalize()
         if self.stored.problem or self.ui.session.journal is None:
             return f"{title}: not sent; it is lost when you quit."
-        secrets = ", without its secrets" if draft_of(current, 0.0).left_out else ""
+        secrets = ", without its secrets" if draft_of(current, 0.0).redacted_fields else ""
         return f"{title}: not sent; kept as a draft{secrets}."
 
     # Keys
@@ -258,13 +267,13 @@ class FormPage(OwnKeysPage):
     @property
     def targets(self) -> tuple[Key, ...]:
         """The edited object."""
-        return self.place.scope[-1:]
+        return self.location.scope[-1:]
 
     @property
     def interest(self) -> Interest:
         """The kinds that checks and completions use."""
         own = self.form.spec.verb.needs if self.form is not None else frozenset()
-        return Interest(_JUDGED | {Kind.TASK} | ALWAYS | own)
+        return Interest(_VALIDATED_KINDS | {Kind.TASK} | ALWAYS | own)
 
     def focus_pane(self) -> None:
         """Focuses the fields."""
@@ -277,18 +286,18 @@ class FormPage(OwnKeysPage):
         if current is None:
             return {}
         return {
-            **{name: partial(act, current) for name, act in ACTS.items()},
-            "form.enter": self.send if current.field is None else partial(ACTS["form.enter"], current),
+            **{name: partial(act, current) for name, act in HANDLERS.items()},
+            "form.enter": self.send if current.field is None else partial(HANDLERS["form.enter"], current),
             "form.send": self.send,
-            "form.offer": lambda: self._hint_unless(current.take_offer(), "there are no suggestions for this field"),
+            "form.offer": lambda: self._hint_unless(current.accept_offer(), "there are no suggestions for this field"),
             "form.error": lambda: self._hint_unless(current.next_error(), "there are no errors"),
-            "form.editor": lambda: self.ui.begin(self._open_editor(current), "editor"),
+            "form.editor": lambda: self.ui.start_task(self._open_editor(current), "editor"),
             "form.copy": self.copy_line,
             "form.text": self.edit_as_text,
             "form.anew": self.start_over,
-            "form.read": lambda: self.begin_gathering(again=True),
-            "form.beside": self._turn_side_only,
-            "form.checks-close": self._turn_side_only,
+            "form.read": lambda: self.load_data(reload=True),
+            "form.beside": self._toggle_side_only,
+            "form.checks-close": self._toggle_side_only,
             "form.side-down": lambda: self._scroll("page-down"),
             "form.side-up": lambda: self._scroll("page-up"),
         }
@@ -297,7 +306,7 @@ class FormPage(OwnKeysPage):
         """Types; takes all keys but ``escape``."""
         return self.form is not None and (type_key(self.form, key, character) or key != "escape")
 
-    def pressed(self) -> None:
+    def after_key(self) -> None:
         """Draws the form, opens the one of a network to be created, and saves the draft soon."""
         current = self.form
         if current is not None and current.to_create is not None:
@@ -307,31 +316,31 @@ class FormPage(OwnKeysPage):
             self._saving = self.set_timer(SAVE_AFTER, self.save_draft)
 
     def _create(self, current: Form) -> None:
-        wanted, current.to_create = current.to_create, None
-        assert wanted is not None
+        suggestion, current.to_create = current.to_create, None
+        assert suggestion is not None
 
         def created(name: str) -> None:
             if self.form is current:
-                current.take_created(wanted, name)
+                current.accept_created(suggestion, name)
                 self._show()
 
-        create_network(self.ui, wanted.makes, created)
+        create_network(self.ui, suggestion.creates, created)
 
     def footer(self, width: int) -> Line | None:
         """Returns the keys of forms but those that show a column or section that is visible anyway."""
         current = self.form
         if current is None:
             return None
-        do = current.spec.button.lower().split()[0]
+        verb = current.spec.button.lower().split()[0]
         without = frozenset({"form.beside"}) if self.wide else frozenset({"form.section", "form.error"})
         leave = "" if current.search is not None else "leave"
-        return self.own_row(width, words={"form.send": do}, without=without, leave=leave)
+        return self.mode_footer(width, labels={"form.send": verb}, without=without, leave=leave)
 
     def _hint_unless(self, done: bool, hint: str) -> None:
         if not done:
             self.ui.hint(hint)
 
-    def _turn_side_only(self) -> None:
+    def _toggle_side_only(self) -> None:
         self._side_only = not self._side_only
 
     def _scroll(self, step: str) -> None:
@@ -350,14 +359,14 @@ class FormPage(OwnKeysPage):
         try:
             edited = await edit_text(self.ui.dnet, text, name, secret=secret)
         except EditorError as error:
-            self.ui.say(str(error), bad=True)
+            self.ui.show_message(str(error), bad=True)
             return
         if edited == text:
             self.ui.hint("the text is as it was")
             return
         current.set(field.name, (edited.decode("utf-8", "surrogateescape"),))
         current.go(field.name)
-        self.pressed()
+        self.after_key()
 
     # Docker commands
 
@@ -378,7 +387,7 @@ class FormPage(OwnKeysPage):
     def fill_line(self, text: str) -> bool:
         """Fills this form, or that of the line's verb. ``False`` where the text is no docker command."""
         current, screen = self.form, self.ui
-        pasted = pasted_line(text, current.around if current is not None else None)
+        pasted = pasted_line(text, current.environment if current is not None else None)
         if current is None or pasted is None:
             return False
         request = pasted.request
@@ -387,21 +396,21 @@ class FormPage(OwnKeysPage):
             refused = f"{len(commands)} commands do not fit into one form: here they run one after the other."
             screen.command.open(text, refused=refused)
         elif request is None:
-            screen.say(f"{pasted.errors[0].sentence} {pasted.errors[0].instead}".strip(), bad=True)
+            screen.show_message(f"{pasted.errors[0].message} {pasted.errors[0].instead}".strip(), bad=True)
         elif self._fill_edit(current, request):
             pass
         elif pasted.words == current.spec.verb.words and not current.spec.edits:
             current.fill_request(request)
             self._hint_undo("filled in from the line")
         elif (name := BY_WORDS.get(pasted.words)) is None:
-            screen.say(f"docker {' '.join(pasted.words)} has no form: paste it at the : line.", bad=True)
+            screen.show_message(f"docker {' '.join(pasted.words)} has no form: paste it at the : line.", bad=True)
         else:
             key_of = form(name).key_of
             key = key_of(request, screen.cluster.snapshot) if key_of is not None else None
             if key is None and key_of is not None:
-                screen.say(f"{request.arguments[0]} does not exist.", bad=True)
+                screen.show_message(f"{request.arguments[0]} does not exist.", bad=True)
             else:
-                screen.go(form_place(name, key, render(request)))
+                screen.go(form_location(name, key, render(request)))
         return True
 
     def _fill_edit(self, current: Form, request: Request) -> bool:
@@ -409,15 +418,15 @@ class FormPage(OwnKeysPage):
         edit = current.spec.edit
         if edit is None or edit.fill is None or edit.key_of is None:
             return False
-        key = edit.key_of(request, current.moment.snapshot)
-        if key is None or key not in self.place.scope:
+        key = edit.key_of(request, current.ctx.snapshot)
+        if key is None or key not in self.location.scope:
             return False
         if current.gathered.original is None:
             self._waiting = request
             return True
         values = edit.fill(current.view, request)
         if isinstance(values, str):
-            self.ui.say(values, bad=True)
+            self.ui.show_message(values, bad=True)
         else:
             current.fill(values)
             self._hint_undo("filled in from the line")
@@ -428,7 +437,7 @@ class FormPage(OwnKeysPage):
 
     def copy_line(self) -> None:
         """Copies the equal docker command."""
-        text = self.form.judged.line if self.form is not None else ""
+        text = self.form.validation.line if self.form is not None else ""
         if text:
             self.ui.copy(text, "the docker command")
         else:
@@ -436,14 +445,14 @@ class FormPage(OwnKeysPage):
 
     def edit_as_text(self) -> None:
         """Opens the equal docker command in the command line."""
-        if self.form is not None and self.form.judged.line:
-            self.ui.edit_command(self.form.judged.line)
+        if self.form is not None and self.form.validation.line:
+            self.ui.edit_command(self.form.validation.line)
 
     def start_over(self) -> None:
         """Empties the form, or resets it to what was read."""
         current = self.form
         if current is not None:
-            current.fill(current.began_with)
+            current.fill(current.initial_values)
             current.go(current.spec.essentials[0])
             current.draft_since = 0.0
             self._hint_undo("started over")
@@ -455,15 +464,15 @@ class FormPage(OwnKeysPage):
         current, screen = self.form, self.ui
         if current is None or current.sending:
             return
-        judged, spec = current.judged, current.spec
+        validation, spec = current.validation, current.spec
         current.refused = None
-        if judged.missing:
-            current.go(judged.missing[0])
-            screen.hint(f"{all_fields(spec)[judged.missing[0]].label} is needed")
-        elif judged.errors:
+        if validation.missing:
+            current.go(validation.missing[0])
+            screen.hint(f"{all_fields(spec)[validation.missing[0]].label} is needed")
+        elif validation.errors:
             if not current.next_error():
-                screen.say(judged.errors[0].sentence, bad=True)
-        elif judged.request is None or (spec.edits and not current.touched):
+                screen.show_message(validation.errors[0].message, bad=True)
+        elif validation.request is None or (spec.edits and not current.touched):
             screen.hint("there are no changes")
         else:
             from tui.screens.change.flow import ChangeCallbacks  # with all of sending, which opening does not need
@@ -471,22 +480,22 @@ class FormPage(OwnKeysPage):
             current.sending = True
             original = current.gathered.original
             screen.change_flow.request(
-                judged.request,
-                self.place.scope if spec.edits else (),
-                node=spec.engine.node(judged.view),
+                validation.request,
+                self.location.scope if spec.edits else (),
+                node=spec.engine.node(validation.view),
                 read=original.spec if original is not None else None,
                 on=ChangeCallbacks(
                     refused=partial(self._refused, current),
                     done=partial(self._done, current),
                     conflict=partial(self._conflict, current),
                     cancelled=partial(self._cancelled, current),
-                    ended=partial(self._ended, screen.change_flow, judged.view, self.place.scope),
+                    ended=partial(self._ended, screen.change_flow, validation.view, self.location.scope),
                 ),
             )
 
     def _ended(self, flow: ChangeFlow, view: FormView, scope: tuple[Key, ...]) -> None:
         """Plans what follows of it, and asks, unless another cluster is shown by now."""
-        following = view.spec.ended(view)
+        following = view.spec.follow_up(view)
         if following is not None and self.ui.change_flow is flow:
             flow.request(following, scope)
 
@@ -494,17 +503,17 @@ class FormPage(OwnKeysPage):
         current.sending = False
         self._show()
 
-    def _refused(self, current: Form, sentence: str, flag: str, original: str) -> None:
+    def _refused(self, current: Form, message: str, flag: str, original: str) -> None:
         """Shows the error at its field, with the engine's own words where ours lack them."""
         current.sending = False
         bare = _RPC.sub("", original).strip().rstrip(".").lower()
-        engine = f"the engine: {original}" if original and bare not in sentence.lower() else ""
-        current.refuse(sentence, flag, engine)
+        engine = f"the engine: {original}" if original and bare not in message.lower() else ""
+        current.refuse(message, flag, engine)
         if self.form is not current:
-            self.ui.say(f"{sentence} The form is kept as a draft.", bad=True)
+            self.ui.show_message(f"{message} The form is kept as a draft.", bad=True)
             return
         if current.refused is None or not current.refused.flag:
-            self.ui.say(f"{sentence} {engine}".strip(), bad=True)
+            self.ui.show_message(f"{message} {engine}".strip(), bad=True)
         self._show()
 
     def _conflict(self, current: Form, outcome: Outcome) -> None:
@@ -528,7 +537,7 @@ class FormPage(OwnKeysPage):
         if self.form is not current:
             return
         spec, screen, flow = current.spec, self.ui, self.ui.create_and_return
-        place = spec.done(current.view, outcome) if spec.done else _list_with(spec, self.place, outcome)
+        location = spec.done(current.view, outcome) if spec.done else _list_with(spec, self.location, outcome)
         self.form = None
         self.stored.drop(self._key)
         if flow is not None and flow.form is not current:
@@ -537,21 +546,21 @@ class FormPage(OwnKeysPage):
             current.fill(flow.draft, undo=False)
             self.drafts[self._key] = current
         if screen.page is self and (flow is None or not flow.finished(outcome)):
-            screen.go(place, replace=True)
+            screen.go(location, replace=True)
 
     # Drawing
 
     @property
     def wide(self) -> bool:
         """True where all three columns fit."""
-        return self.size.width >= BESIDE
+        return self.size.width >= THREE_COLUMN_WIDTH
 
     def _show(self) -> None:
-        moment, current = self._moment, self.form
-        if moment is None or current is None or not self.ready or not self.size.width:
+        ctx, current = self._ctx, self.form
+        if ctx is None or current is None or not self.ready or not self.size.width:
             return
         with self.app.batch_update():
-            self._show_title(current, moment)
+            self._show_title(current, ctx)
             self._show_fields(current)
             self._show_command(current)
             if self.wide:
@@ -562,12 +571,12 @@ class FormPage(OwnKeysPage):
     def _key_of(self, name: str) -> str:
         return self.ui.keymap.own.shown(f"form.{name}")
 
-    def _show_title(self, current: Form, moment: Moment) -> None:
+    def _show_title(self, current: Form, ctx: RenderContext) -> None:
         spec, since = current.spec, current.draft_since
         steps = [current.object_name, spec.title]
         if self.wide:
             steps.insert(0, tabs.title(spec.view))
-            note = f"draft of {clock(since, moment.now)}  {self._key_of('anew')} starts over   " if since else ""
+            note = f"draft of {clock(since, ctx.now)}  {self._key_of('anew')} starts over   " if since else ""
             keys = f"{self._key_of('send')} {spec.button.lower()}   {self.ui.keymap.key('back')} leave"
             right = line((note, "accent"), f"{keys}, keeps a draft")
         else:
@@ -589,10 +598,10 @@ class FormPage(OwnKeysPage):
             self.fields.show(rows)
             self.fields.reveal(at)
         else:
-            self._drawn = drawn = field_rows(current, cells, roomy=self.size.height >= ROOMY)
+            self._drawn = drawn = field_rows(current, cells, roomy=self.size.height >= SPACIOUS_HEIGHT)
             self.fields.show([*drawn.lines, *([BLANK] if not self.wide else []), *_foot(current, cells)])
-            self.fields.reveal(drawn.here[1])
-            self.fields.reveal(drawn.here[0])
+            self.fields.reveal(drawn.focus_range[1])
+            self.fields.reveal(drawn.focus_range[0])
 
     def _show_side(self, current: Form, view: LinesView) -> None:
         cells = max(20, view.size.width - 4)
@@ -605,11 +614,11 @@ class FormPage(OwnKeysPage):
 
     def _show_command(self, current: Form) -> None:
         width, height = self.size
-        places = regions(width, height)
+        areas = regions(width, height)
         keys = titles.keys((self._key_of("copy"), "copies"), (self._key_of("text"), "edits as text"))
-        joints = {places[f"form-line-{side}"].x: "┴" for side in ("left", "right")} if self.wide else {}
+        joints = {areas[f"form-line-{side}"].x: "┴" for side in ("left", "right")} if self.wide else {}
         self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, joints=joints)
-        room = places["form-equal"].height - 1
+        room = areas["form-equal"].height - 1
         rows = [line("  ", row) for row in command_rows(current, max(20, width - 3) - 2, max(1, room - 1))]
         rows += [BLANK] * (room - len(rows))
         self.equal.show([*rows, button_row(current, self.ui.session.mark, width)])
@@ -628,20 +637,20 @@ class FormPage(OwnKeysPage):
         if message.view is self.sections:
             current.open_page(message.index - 1)
         elif message.view is self.equal and message.index == len(self.equal.lines) - 1:
-            current.to(len(current.group.fields))
+            current.focus(len(current.group.fields))
             self.send()
         elif message.view is self.fields and current.search is None:
-            spot = next((s for s in reversed(self._drawn.spots) if s.line <= message.index), None)
-            if spot is not None:
-                current.to(spot.at, spot.row)
+            target = next((s for s in reversed(self._drawn.positions) if s.line <= message.index), None)
+            if target is not None:
+                current.focus(target.at, target.row)
         self._show()
 
 
-def _list_with(spec: FormSpec, place: Place, outcome: Outcome) -> Place:
+def _list_with(spec: FormSpec, location: Location, outcome: Outcome) -> Location:
     """Returns the form's list with the cursor on the object that was edited or created."""
     kind = TABLES[spec.view].kind
-    made = Key(kind, outcome.ids[0]) if outcome.ids and kind is not None else None
-    return Place(spec.view, cursor=place.scope[-1] if spec.edits and place.scope else made)
+    created = Key(kind, outcome.ids[0]) if outcome.ids and kind is not None else None
+    return Location(spec.view, cursor=location.scope[-1] if spec.edits and location.scope else created)
 
 
 def _foot(current: Form, cells: int) -> list[Line]:
@@ -656,14 +665,14 @@ def _foot(current: Form, cells: int) -> list[Line]:
 
 def regions(width: int, height: int) -> dict[str, Region]:
     """Returns the layout: three columns, or the fields alone; below them the docker command and the button."""
-    foot = 7 if height >= ROOMY else 5 if height >= 16 else 3
+    foot = 7 if height >= SPACIOUS_HEIGHT else 5 if height >= 16 else 3
     body = max(1, height - foot - 1)
     equal = {
         "form-title": Region(0, 0, width, 1),
         "form-equal-rule": Region(0, height - foot, width, 1),
         "form-equal": Region(0, height - foot + 1, width, foot - 1),
     }
-    if width < BESIDE:
+    if width < THREE_COLUMN_WIDTH:
         return {**equal, "form-fields": Region(0, 1, width, body)}
     side = min(64, _SIDE + max(0, width - 160) // 2)
     middle = width - _SECTIONS - side - 2

@@ -4,26 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from backends.joining.board import JoinCandidate
 from backends.joining.checks import CheckState
-from tui.details.sheet import hung
+from backends.joining.join_queue import JoinCandidate
+from tui.details.sheet import hanging_rows
 from tui.look.symbols import sym
-from tui.screens.box import Button, Content
+from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
 
 
-class JoinAnyway(Content):
+class JoinAnyway(Dialog):
     """Cancel has the focus."""
 
     docked = False
     tone = "warn"
 
-    def __init__(self, screen: ScreenUi, row: JoinCandidate, go: Callable[[], None]) -> None:
+    def __init__(self, screen: ScreenUi, row: JoinCandidate, on_confirm: Callable[[], None]) -> None:
         super().__init__()
-        self._screen, self._row, self._go = screen, row, go
+        self._screen, self._row, self._on_confirm = screen, row, on_confirm
 
     def title(self) -> str:
         return f"Join {self._row.name} anyway?"
@@ -31,11 +31,11 @@ class JoinAnyway(Content):
     def note(self) -> str:
         return "nothing has been done yet"
 
-    def body(self, moment: Moment, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         out: list[Line] = [BLANK]
         for check in self._row.checks:
             if check.state is CheckState.FAIL:
-                out += hung((f"{sym('fail')} ", "err"), f"{check.id}: {check.sentence}", max(22, cells - 2))
+                out += hanging_rows((f"{sym('fail')} ", "err"), f"{check.id}: {check.message}", max(22, cells - 2))
         risk = "It would become a node, but its tasks may not reach those on other nodes, or it may appear as down."
         return [*out, BLANK, *(((text, "muted"),) for text in wrap(risk, cells))]
 
@@ -45,7 +45,7 @@ class JoinAnyway(Content):
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("esc", "cancels"), ("tab", "moves"))
 
-    def chosen(self, act: str) -> None:
-        self._screen.box.close()
+    def on_button(self, act: str) -> None:
+        self._screen.dialog.close()
         if act == "go":
-            self._go()
+            self._on_confirm()

@@ -1,4 +1,4 @@
-"""The page of machines that are to join: typed, checked, joined. ``backends.joining.board`` does the work."""
+"""The page of machines that are to join: typed, checked, joined. ``backends.joining.join_queue`` does the work."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from backends.errors import BackendError, ReadOnly, Unreachable
-from backends.joining.board import Board, JoinCandidate
-from backends.joining.door import Door
+from backends.joining.join_queue import JoinCandidate, JoinQueue
+from backends.joining.sender import RemoteChangeSender
 from backends.model import Kind
 from backends.quoting import command_line
 from tui.actions.line.docker_lines import is_docker_text
 from tui.actions.spec import ActionSpec
-from tui.details.machines.join import Candidates, join_rows, mends
+from tui.details.machines.join import Candidates, fixes, join_rows
 from tui.frame import states
 from tui.frame.line_edit import LineEdit
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.join.anyway import JoinAnyway
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import plural
 from tui.text.span import BLANK, Line, line
 from tui.widgets.lines import LinesView
@@ -39,10 +39,10 @@ class JoinPage(OwnKeysPage, FactsPage):
     NEEDS = frozenset({Kind.NODE, Kind.ENGINE})
     """The nodes and their engines: ports are tried with those that are reached."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self._session: Session | None = None
-        self.board: Board | None = None
+        self.queue: JoinQueue | None = None
         """The machines; ``None`` where nothing can join from here."""
         self._unavailable = ""
         """Reason why machines cannot join from here."""
@@ -57,7 +57,7 @@ class JoinPage(OwnKeysPage, FactsPage):
 
     @property
     def _rows(self) -> tuple[JoinCandidate, ...]:
-        return self.board.rows if self.board is not None else ()
+        return self.queue.rows if self.queue is not None else ()
 
     @property
     def _row(self) -> JoinCandidate | None:
@@ -66,29 +66,29 @@ class JoinPage(OwnKeysPage, FactsPage):
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
+    def open(self, location: Location, ctx: RenderContext) -> None:
         """The list as it was left; the place's argument is a machine to add."""
-        self.place, self._moment = place, moment
+        self.location, self._ctx = location, ctx
         session = self.ui.session
         if session is not self._session:
-            self._session, self.board = session, None
+            self._session, self.queue = session, None
             self._at, self._edit, self._announced = 0, LineEdit(), {}
-        if self.board is None:
-            self._make_board()
-        if place.argument:
-            self.place = replace(place, argument="")
-            self._add(place.argument)
+        if self.queue is None:
+            self._create_queue()
+        if location.argument:
+            self.location = replace(location, argument="")
+            self._add(location.argument)
         self._show()
 
-    def _make_board(self) -> None:
+    def _create_queue(self) -> None:
         screen = self.ui
         try:
-            if screen.session.ways is None:
+            if screen.session.host_connector is None:
                 raise Unreachable("This session has no SSH to other machines.")
             changer = screen.change_flow.changer
-            door = Door(changer.journal, changer.context, changer.readonly)
-            self.board = Board(screen.cluster, screen.session.ways(), door)
-            self.board.told = self._changed
+            sender = RemoteChangeSender(changer.journal, changer.context, changer.readonly)
+            self.queue = JoinQueue(screen.cluster, screen.session.host_connector(), sender)
+            self.queue.on_change = self._changed
             screen.joining = self._pending
             self._unavailable = ""
         except BackendError as error:
@@ -97,28 +97,28 @@ class JoinPage(OwnKeysPage, FactsPage):
     def _pending(self) -> tuple[str, ...]:
         """Names of the machines whose join has no result yet, for row 0."""
         same = self._session is self.ui.session
-        return tuple(row.name for row in self.board.pending) if same and self.board is not None else ()
+        return tuple(row.name for row in self.queue.pending) if same and self.queue is not None else ()
 
     def _changed(self) -> None:
         """Something was found out; a join that ended is told once, also on other pages."""
         for row in self._rows:
-            if row.progress is not None and self._announced.get(row.id) != row.standing:
-                self._announced[row.id] = row.standing
-                self._announce(row, row.progress.sentence, row.progress.hint)
+            if row.progress is not None and self._announced.get(row.id) != row.status:
+                self._announced[row.id] = row.status
+                self._announce(row, row.progress.message, row.progress.hint)
         if self.display and self.is_mounted:
             self._show()
 
-    def _announce(self, row: JoinCandidate, sentence: str, hint: str) -> None:
+    def _announce(self, row: JoinCandidate, message: str, hint: str) -> None:
         screen = self.ui
-        if row.standing == "joined":
-            screen.say(sentence)
+        if row.status == "joined":
+            screen.show_message(message)
             screen.cluster.refresh()
         elif screen.page is self:
             return  # it is there to be read
-        elif row.standing == "failed":
-            screen.say(f"{row.name} did not join: {sentence} {hint}".strip(), bad=True)
-        elif row.standing in ("pending", "gave up"):
-            screen.say(f"{row.name}: {sentence} :join shows the options.", bad=True)
+        elif row.status == "failed":
+            screen.show_message(f"{row.name} did not join: {message} {hint}".strip(), bad=True)
+        elif row.status in ("pending", "gave up"):
+            screen.show_message(f"{row.name}: {message} :join shows the options.", bad=True)
 
     # Asked by the screen
 
@@ -130,9 +130,9 @@ class JoinPage(OwnKeysPage, FactsPage):
     def filterable(self) -> bool:
         return False
 
-    def causes(self, question: Question) -> bool:
+    def expects_question(self, question: Question) -> bool:
         """True for questions of SSH about a machine that was typed here, or a hop on the way to it."""
-        hosts = {login.rpartition("@")[2] for login in (self.board.asking if self.board is not None else ())}
+        hosts = {login.rpartition("@")[2] for login in (self.queue.checking if self.queue is not None else ())}
         about = f"{question.what} {question.wanted_by} {question.via}"
         return any(host and host in about for host in hosts)
 
@@ -140,9 +140,9 @@ class JoinPage(OwnKeysPage, FactsPage):
         pending = frozenset({"join.role", "join.check", "join.go", "join.remove"})
         without = pending if "join.pending" in self.modes else frozenset()
         leave = "" if "join.back" in self.modes else "back"
-        ready = sum(row.standing == "ready" for row in self._rows)
+        ready = sum(row.status == "ready" for row in self._rows)
         join = f"join all {ready} that are ready" if ready > 1 else "join"
-        return self.own_row(width, words={"join.go": join}, without=without, leave=leave)
+        return self.mode_footer(width, labels={"join.go": join}, without=without, leave=leave)
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         step = {"cursor-down": 1, "cursor-up": -1}.get(name)
@@ -158,45 +158,45 @@ class JoinPage(OwnKeysPage, FactsPage):
     @property
     def modes(self) -> tuple[str, ...]:
         row = self._row
-        if self.board is None:
+        if self.queue is None:
             return ()
         if self._edit is not None:
             return ("join.back", "join.typing") if self._rows else ("join.typing",)
         if row is None:
             return ("join.list",)
-        pending = row.standing in ("pending", "gave up")
+        pending = row.status in ("pending", "gave up")
         return ("join.pending" if pending else "join.mend", "join.list")
 
     @property
     def typing(self) -> bool:
-        return self._edit is not None and self.board is not None
+        return self._edit is not None and self.queue is not None
 
     def wants(self, action: ActionSpec) -> bool:
         """Without a row, or a command of that number, digits are views."""
         row = self._row
         if action.mode == "join.mend":
-            return row is not None and int(action.id.rpartition("-")[2]) <= len(mends(row))
+            return row is not None and int(action.id.rpartition("-")[2]) <= len(fixes(row))
         if action.id == "join.rotate":
-            return row is not None and row.standing == "pending"
+            return row is not None and row.status == "pending"
         return row is not None or action.id not in ("join.role", "join.check", "join.go", "join.remove")
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        found: dict[str, Callable[[], object]] = {
-            "join.look": self._look,
+        handlers: dict[str, Callable[[], object]] = {
+            "join.look": self._submit,
             "join.typed": self._join_typed,
             "join.complete": self._complete,
             "join.to-list": self._to_list,
             "join.end": self._end_typing,
-            "join.add": self._begin_typing,
-            "join.role": self._turn_role,
-            "join.check": lambda: self._with_row(Board.check),
+            "join.add": self._start_typing,
+            "join.role": self._toggle_role,
+            "join.check": lambda: self._with_row(JoinQueue.check),
             "join.go": self._join,
             "join.remove": self._remove,
-            "join.give-up": lambda: self._with_row(Board.end),
+            "join.give-up": lambda: self._with_row(JoinQueue.abort),
             "join.rotate": self._rotate,
         }
-        return {**found, **{f"join.mend-{number}": partial(self._copy_mend, number) for number in range(1, 10)}}
+        return {**handlers, **{f"join.mend-{number}": partial(self._copy_fix, number) for number in range(1, 10)}}
 
     def type_key(self, key: str, character: str | None) -> bool:
         changed = self._edit.key(key, character) if self._edit is not None and self.typing else None
@@ -204,7 +204,7 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._edit, self._problem = changed, ""
         return changed is not None
 
-    def pressed(self) -> None:
+    def after_key(self) -> None:
         self._show()
         self.ui.focus_moved()
 
@@ -212,18 +212,18 @@ class JoinPage(OwnKeysPage, FactsPage):
         """A pasted machine, or several with a line or a blank between them."""
         if self._edit is None or is_docker_text(text):
             return False
-        words = text.split()
-        if len(words) > 1:
-            for word in words:
-                self._add(word)
-        elif words:
-            self._edit, self._problem = self._edit.insert(words[0]), ""
+        hosts = text.split()
+        if len(hosts) > 1:
+            for host in hosts:
+                self._add(host)
+        elif hosts:
+            self._edit, self._problem = self._edit.insert(hosts[0]), ""
         self._show()
         return True
 
     # Typing a machine
 
-    def _look(self) -> None:
+    def _submit(self) -> None:
         if self._edit is not None and self._edit.text.strip():
             self._add(self._edit.text)
         else:
@@ -234,19 +234,19 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._join()
 
     def _complete(self) -> None:
-        offers = self._offers()
-        if offers and self._edit is not None:
+        suggestions = self._suggestions()
+        if suggestions and self._edit is not None:
             user = self._edit.text.rpartition("@")[0]
-            self._edit = LineEdit.of(f"{user}@{offers[0]}" if user else offers[0])
+            self._edit = LineEdit.of(f"{user}@{suggestions[0]}" if user else suggestions[0])
 
-    def _offers(self) -> tuple[str, ...]:
+    def _suggestions(self) -> tuple[str, ...]:
         """Hosts of ssh_config that begin as what is typed."""
-        if self.board is None or self._edit is None:
+        if self.queue is None or self._edit is None:
             return ()
         typed = self._edit.text.rpartition("@")[2]
         names = [node.hostname for node in self.ui.cluster.snapshot.nodes.values()]
-        known = (host for host in self.board.known() if host not in names)
-        return tuple(host for host in known if host.startswith(typed) and host != typed)
+        hosts = (host for host in self.queue.known_hosts() if host not in names)
+        return tuple(host for host in hosts if host.startswith(typed) and host != typed)
 
     def _to_list(self) -> None:
         if self._rows:
@@ -255,19 +255,19 @@ class JoinPage(OwnKeysPage, FactsPage):
     def _end_typing(self) -> None:
         self._edit, self._problem = None, ""
 
-    def _begin_typing(self) -> None:
+    def _start_typing(self) -> None:
         self._edit = LineEdit()
 
     def _add(self, text: str) -> bool:
         """Adds ``[USER@]HOST [worker|manager]``; whether that is a machine."""
-        if self.board is None:
+        if self.queue is None:
             return False
         role = "worker"
-        words = text.split()
-        if len(words) == 2 and words[1] in ("worker", "manager"):
-            text, role = words
+        parts = text.split()
+        if len(parts) == 2 and parts[1] in ("worker", "manager"):
+            text, role = parts
         try:
-            id = self.board.add(text, role)
+            id = self.queue.add(text, role)
         except BackendError as error:
             self._edit = LineEdit.of(text)
             self._problem = f"{error} {error.hint}".strip()
@@ -278,18 +278,18 @@ class JoinPage(OwnKeysPage, FactsPage):
 
     # The machine under the cursor
 
-    def _with_row(self, do: Callable[[Board, int], object]) -> None:
-        if self.board is not None and self._row is not None:
-            do(self.board, self._row.id)
+    def _with_row(self, do: Callable[[JoinQueue, int], object]) -> None:
+        if self.queue is not None and self._row is not None:
+            do(self.queue, self._row.id)
 
-    def _turn_role(self) -> None:
+    def _toggle_role(self) -> None:
         row = self._row
-        if row is not None and self.board is not None:
-            self.board.set_role(row.id, "manager" if row.role == "worker" else "worker")
+        if row is not None and self.queue is not None:
+            self.queue.set_role(row.id, "manager" if row.role == "worker" else "worker")
 
     def _remove(self) -> None:
-        if self._row is not None and self.board is not None:
-            self.ui.begin(self.board.remove(self._row.id), "remove")
+        if self._row is not None and self.queue is not None:
+            self.ui.start_task(self.queue.remove(self._row.id), "remove")
             self._at = max(0, self._at - 1)
 
     def _rotate(self) -> None:
@@ -297,49 +297,49 @@ class JoinPage(OwnKeysPage, FactsPage):
         if row is not None and row.progress is not None:
             self.ui.change(command_line("docker swarm join-token --rotate", row.progress.role), targets=())
 
-    def _copy_mend(self, number: int) -> None:
+    def _copy_fix(self, number: int) -> None:
         if self._row is not None:
-            self.ui.copy(mends(self._row)[number - 1], "the command")
+            self.ui.copy(fixes(self._row)[number - 1], "the command")
 
     def _join(self) -> None:
         """Joins all that are ready; else the one under the cursor, where a person says so."""
-        board, row, screen = self.board, self._row, self.ui
-        if board is None or row is None:
+        queue, row, screen = self.queue, self._row, self.ui
+        if queue is None or row is None:
             return
         if screen.readonly:
-            screen.say(str(ReadOnly(screen.readonly)), bad=True)
+            screen.show_message(str(ReadOnly(screen.readonly)), bad=True)
             return
-        ready = [one for one in self._rows if one.standing == "ready"]
-        if row.standing == "asking":
-            board.join(row.id)
-        elif row.standing in ("ended", "failed"):
-            board.check(row.id)
-        elif row.standing == "mend":
-            screen.box.open(JoinAnyway(screen, row, lambda: board.join(row.id)))
+        ready = [one for one in self._rows if one.status == "ready"]
+        if row.status == "asking":
+            queue.join(row.id)
+        elif row.status in ("ended", "failed"):
+            queue.check(row.id)
+        elif row.status == "mend":
+            screen.dialog.open(JoinAnyway(screen, row, lambda: queue.join(row.id)))
         elif ready:
-            for one in ready:
-                board.join(one.id)
+            for candidate in ready:
+                queue.join(candidate.id)
         else:
             screen.hint("no machine is ready to join")
 
     # Drawing
 
     def _show(self, *, keep: bool = True) -> None:
-        moment = self._moment
-        if moment is None or not self.ready:
+        ctx = self._ctx
+        if ctx is None or not self.ready:
             return
         cells = max(20, self.view.size.width - 2)
         rows = self._rows
-        ready = sum(row.standing == "ready" for row in rows)
+        ready = sum(row.status == "ready" for row in rows)
         note = f"{plural(ready, 'machine')} ready" if ready else plural(len(rows), "machine") if rows else ""
         title = line(("Nodes", "muted"), (" › ", "line"), "join machines")
         self.rule.show(title, ((note, "muted"),) if note else (), active=True)
-        notice = states.notice(moment, "nodes", cells)
+        notice = states.notice(ctx, "nodes", cells)
         if notice or self._unavailable:
             self.view.show(notice or (BLANK, ((f"  {self._unavailable}", "strong bold"),)))
             return
-        candidates = Candidates(rows, self._at, self._edit, self._problem, self._offers())
-        lines, cursor = join_rows(candidates, moment, cells)
+        candidates = Candidates(rows, self._at, self._edit, self._problem, self._suggestions())
+        lines, cursor = join_rows(candidates, ctx, cells)
         self._first = cursor - self._at
         self.view.show(lines, keep=True)
         if self._edit is None:
@@ -351,4 +351,4 @@ class JoinPage(OwnKeysPage, FactsPage):
         at = message.index - self._first
         if 0 <= at < len(self._rows):
             self._at, self._edit = at, None
-            self.pressed()
+            self.after_key()

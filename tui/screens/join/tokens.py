@@ -10,10 +10,10 @@ from backends.model import Kind
 from backends.quoting import command_line
 from tui.actions.swarm import leave_line
 from tui.details.machines.tokens import MANAGER, SHOWN_FOR, UNLOCK, WORKER, Secrets, copied, secret_of, tokens_rows
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 _ROTATES = {
@@ -29,12 +29,12 @@ class TokensPage(OwnKeysPage, FactsPage):
     TITLE = "Swarm tokens"
     NEEDS = frozenset({Kind.NODE})
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self.secrets = Secrets()
 
-    def rows(self, moment: Moment, width: int) -> list[Line]:
-        return tokens_rows(self.secrets, moment, width)
+    def rows(self, ctx: RenderContext, width: int) -> list[Line]:
+        return tokens_rows(self.secrets, ctx, width)
 
     @property
     def filterable(self) -> bool:
@@ -54,16 +54,16 @@ class TokensPage(OwnKeysPage, FactsPage):
             self.secrets = Secrets()
             self._show()
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         return ((f"{self.ui.keymap.own.shown('tokens.hide')} hides", "muted"),) if self.secrets.which else ()
 
     def footer(self, width: int) -> Line | None:
-        return self.own_row(width, leave="" if self.secrets.which else "back")
+        return self.mode_footer(width, leave="" if self.secrets.which else "back")
 
     @property
     def modes(self) -> tuple[str, ...]:
         """Modes of a manager; with autolock there is one more secret."""
-        snapshot = self._moment.snapshot if self._moment is not None else None
+        snapshot = self._ctx.snapshot if self._ctx is not None else None
         if snapshot is None or not snapshot.is_manager:
             return ()
         shown = ("tokens.shown",) if self.secrets.which else ()
@@ -73,41 +73,41 @@ class TokensPage(OwnKeysPage, FactsPage):
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
         screen = self.ui
-        found: dict[str, Callable[[], object]] = {
-            "tokens.settings": lambda: screen.go(Place("form", argument="swarm-update")),
-            "tokens.authority": lambda: screen.go(Place("form", argument="swarm-ca")),
-            "tokens.join": lambda: screen.go(Place("join")),
-            "tokens.autolock": self._turn_autolock,
+        handlers: dict[str, Callable[[], object]] = {
+            "tokens.settings": lambda: screen.go(Location("form", argument="swarm-update")),
+            "tokens.authority": lambda: screen.go(Location("form", argument="swarm-ca")),
+            "tokens.join": lambda: screen.go(Location("join")),
+            "tokens.autolock": self._toggle_autolock,
             "tokens.leave": lambda: screen.change(leave_line(screen.context()), targets=()),
             "tokens.hide": self._hide,
         }
         for name, which in (("worker", WORKER), ("manager", MANAGER), ("unlock", UNLOCK)):
-            found[f"tokens.show-{name}"] = partial(self._turn, which)
-            found[f"tokens.copy-{name}"] = partial(self._begin_asking, which, copy=True)
-            found[f"tokens.rotate-{name}"] = partial(self._change, _ROTATES[f"rotate-{name}"])
-        return found
+            handlers[f"tokens.show-{name}"] = partial(self._toggle, which)
+            handlers[f"tokens.copy-{name}"] = partial(self._start_fetch, which, copy=True)
+            handlers[f"tokens.rotate-{name}"] = partial(self._change, _ROTATES[f"rotate-{name}"])
+        return handlers
 
-    def _turn(self, which: str) -> None:
+    def _toggle(self, which: str) -> None:
         if self.secrets.which == which:
             self._hide()
         else:
-            self._begin_asking(which)
+            self._start_fetch(which)
 
-    def _begin_asking(self, which: str, *, copy: bool = False) -> None:
-        self.ui.begin(self._ask(which, copy=copy), "tokens")
+    def _start_fetch(self, which: str, *, copy: bool = False) -> None:
+        self.ui.start_task(self._fetch(which, copy=copy), "tokens")
 
     def _change(self, line: str) -> None:
         self._hide()
         self.ui.change(line, targets=())
 
-    def _turn_autolock(self) -> None:
-        swarm = self._moment.snapshot.swarm if self._moment is not None else None
+    def _toggle_autolock(self) -> None:
+        swarm = self._ctx.snapshot.swarm if self._ctx is not None else None
         on = swarm is not None and swarm.autolock
         self.ui.change(command_line("docker swarm update", "--autolock=false" if on else "--autolock"), targets=())
 
-    async def _ask(self, which: str, *, copy: bool) -> None:
+    async def _fetch(self, which: str, *, copy: bool) -> None:
         """Asks for a secret, to be shown or copied."""
-        screen, moment = self.ui, self._moment
+        screen, ctx = self.ui, self._ctx
         path = "/swarm/unlockkey" if which == UNLOCK else "/swarm"
         try:
             secret = secret_of(await screen.cluster.engine.call("GET", path), which)
@@ -115,11 +115,11 @@ class TokensPage(OwnKeysPage, FactsPage):
             self.secrets = Secrets(problem=f"{error} {error.hint}".strip())
             self._show()
             return
-        if moment is None or not secret:
+        if ctx is None or not secret:
             self.secrets = Secrets(problem="The engine returned none.")
         elif copy:
             what = "the unlock key" if which == UNLOCK else f"the line that joins a {which}"
-            screen.copy(copied(which, secret, moment), what)
+            screen.copy(copied(which, secret, ctx), what)
         elif self.display:
             self.secrets = Secrets(which, secret, screen.session.clock() + SHOWN_FOR)
         self._show()

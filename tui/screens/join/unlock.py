@@ -7,14 +7,14 @@ from collections.abc import Callable, Mapping
 from backends.change.run.outcome import OutcomeState
 from backends.change.swarm.requests import SwarmUnlock
 from backends.errors import BackendError, ReadOnly
-from backends.joining.door import Door
+from backends.joining.sender import RemoteChangeSender
 from tui.frame import states
 from tui.frame.line_edit import LineEdit
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 
@@ -22,10 +22,10 @@ from tui.text.span import BLANK, Line, line
 class UnlockPage(OwnKeysPage, FactsPage):
     """Page with a single field; its text is dropped once it was sent."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self._line = LineEdit()
-        self._open = False
+        self._revealed = False
         self._problem = ""
         self._sending = False
 
@@ -38,33 +38,33 @@ class UnlockPage(OwnKeysPage, FactsPage):
         return False
 
     def close(self) -> None:
-        self._line, self._problem, self._open = LineEdit(), "", False
+        self._line, self._problem, self._revealed = LineEdit(), "", False
         super().close()
 
     def _show(self, *, keep: bool = True) -> None:
-        moment = self._moment
-        if moment is None or not self.ready:
+        ctx = self._ctx
+        if ctx is None or not self.ready:
             return
-        self.view.show(self.rows(moment, max(20, self.view.text_width)), keep=keep)
+        self.view.show(self.rows(ctx, max(20, self.view.text_width)), keep=keep)
         self.rule.show((("Unlock this manager", ""),), (), active=True)
 
-    def rows(self, moment: Moment, width: int) -> list[Line]:
-        engine = moment.snapshot.engine
+    def rows(self, ctx: RenderContext, width: int) -> list[Line]:
+        engine = ctx.snapshot.engine
         if engine is None or engine.swarm.state != "locked":
-            notice = states.not_a_manager(moment, "nodes", width)
+            notice = states.not_a_manager(ctx, "nodes", width)
             return list(notice) or [BLANK, (("  This manager is not locked.", "strong bold"),)]
         room = max(20, min(90, width - 4))
         before, at, after = self._line.parts
-        if not self._open:
+        if not self._revealed:
             before, at, after = "•" * len(before), "•" if at else "", "•" * len(after)
         field = line((f" {before}", "strong on_fieldf"), (at or " ", "strong reverse"), (after, "strong on_fieldf"))
-        told = (
+        explanation = (
             "It was restarted with autolock on: its state is encrypted. Another manager shows the key with "
             "docker swarm unlock-key. Without it this node is no manager and runs no tasks."
         )
         out: list[Line] = [BLANK]
         out += [((f"  {text}", "strong bold"),) for text in wrap(f"{engine.name} is a locked manager.", room)]
-        out += [((f"  {text}", "muted"),) for text in wrap(told, room)]
+        out += [((f"  {text}", "muted"),) for text in wrap(explanation, room)]
         out += [BLANK, line(("  Key   ", "strong bold"), field)]
         if self._sending:
             out.append(line("        ", (f"{sym('changing')} ", "chg"), "sent"))
@@ -72,11 +72,11 @@ class UnlockPage(OwnKeysPage, FactsPage):
             out += [((f"        {text}", "err"),) for text in wrap(f"{sym('fail')} {self._problem}", room - 8)]
         else:
             out.append((("        SWMKEY-1-…   never stored or logged", "faint"),))
-        out += [BLANK, *(((f"  {text}", "muted"),) for text in wrap(_LOST, room))]
+        out += [BLANK, *(((f"  {text}", "muted"),) for text in wrap(_LOST_KEY_HELP, room))]
         return [*out, BLANK, line(("  equals  ", "muted"), "docker swarm unlock")]
 
     def footer(self, width: int) -> Line | None:
-        return self.own_row(width, words={"unlock.show": "hides" if self._open else "shows"})
+        return self.mode_footer(width, labels={"unlock.show": "hides" if self._revealed else "shows"})
 
     @property
     def modes(self) -> tuple[str, ...]:
@@ -88,7 +88,7 @@ class UnlockPage(OwnKeysPage, FactsPage):
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        return {"unlock.send": self._send, "unlock.show": self._turn_open}
+        return {"unlock.send": self._send, "unlock.show": self._toggle_revealed}
 
     def type_key(self, key: str, character: str | None) -> bool:
         changed = self._line.key(key, character)
@@ -96,12 +96,12 @@ class UnlockPage(OwnKeysPage, FactsPage):
             self._line, self._problem = changed, ""
         return changed is not None
 
-    def pressed(self) -> None:
+    def after_key(self) -> None:
         self._show()
         self.ui.focus_moved()
 
-    def _turn_open(self) -> None:
-        self._open = not self._open
+    def _toggle_revealed(self) -> None:
+        self._revealed = not self._revealed
 
     def paste(self, text: str) -> bool:
         self._line, self._problem = self._line.insert(text.strip()), ""
@@ -116,20 +116,22 @@ class UnlockPage(OwnKeysPage, FactsPage):
             self._problem = str(ReadOnly(screen.readonly))
         elif not self._sending:
             self._line, self._sending = LineEdit(), True
-            screen.begin(self._unlock(key), "unlock")
+            screen.start_task(self._unlock(key), "unlock")
 
     async def _unlock(self, key: str) -> None:
         screen = self.ui
-        door = Door(screen.change_flow.changer.journal, screen.change_flow.changer.context, screen.session.readonly)
+        sender = RemoteChangeSender(
+            screen.change_flow.changer.journal, screen.change_flow.changer.context, screen.session.readonly
+        )
         try:
-            outcome = await door.send(SwarmUnlock(), screen.cluster.engine, secret=key)
-            self._problem = "" if outcome.state is OutcomeState.DONE else f"{outcome.sentence} {outcome.hint}".strip()
+            outcome = await sender.send(SwarmUnlock(), screen.cluster.engine, secret=key)
+            self._problem = "" if outcome.state is OutcomeState.DONE else f"{outcome.message} {outcome.hint}".strip()
         except (BackendError, OSError) as error:
             self._problem = str(error)
         finally:
             self._sending = False
         if not self._problem:
-            screen.say("unlocked: this manager is back in the swarm")
+            screen.show_message("unlocked: this manager is back in the swarm")
             screen.cluster.retry()
             screen.cluster.refresh()
             if self.display:
@@ -137,7 +139,7 @@ class UnlockPage(OwnKeysPage, FactsPage):
         self._show()
 
 
-_LOST = (
+_LOST_KEY_HELP = (
     "Lost the key? Run docker swarm unlock-key on another manager that is up. Without one this node can only leave "
     "(docker swarm leave --force), and the state of the swarm is lost with it."
 )

@@ -12,12 +12,12 @@ from backends import folders
 from backends.state.alarms import mute
 from backends.state.wording import plural
 from tui.bridge import Frame
-from tui.config_nodes import ConfigRefused
-from tui.places import Place
+from tui.config_nodes import ConfigWriteError
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
-from tui.screens.prompt import Asked
+from tui.screens.prompt import Prompt
 from tui.tables.alarms import alarms_table, rules_lines
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
@@ -26,23 +26,23 @@ if TYPE_CHECKING:
     from backends.state.alarms import Alarm
 
 #: Rows that the list keeps at least.
-_LEAST = 5
+_MIN_LIST_ROWS = 5
 HOUR = 3600.0
-_TIMES = ("until it is over", "for 1 hour")
+_MUTE_DURATIONS = ("until it is over", "for 1 hour")
 
 
 class AlarmsPage(ListPage):
     """List that follows the alarms of the session."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, alarms_table(lambda: self.ui.alarms.state), "alarms")
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, alarms_table(lambda: self.ui.alarms.state), "alarms")
         self.rules_rule = TitleRule(id="rules-rule")
         self.rules = LinesView(id="rules", margin=2)
         self._seen: object = None
         self._acts |= {
             "alarm-mute": self._mute,
             "alarm-mute-all": self._mute_all,
-            "alarm-try": lambda: self.ui.alarms.try_out(),
+            "alarm-try": lambda: self.ui.alarms.send_test(),
         }
 
     def compose(self) -> ComposeResult:
@@ -60,7 +60,7 @@ class AlarmsPage(ListPage):
         area = regions.get("list")
         if area is not None and self.is_attached:
             rows = len(rules_lines(self.ui.alarms.state, area.width - 4))
-            if area.height - rows - 1 >= _LEAST:
+            if area.height - rows - 1 >= _MIN_LIST_ROWS:
                 top = area.bottom - rows
                 regions["list"] = Region(area.x, area.y, area.width, area.height - rows - 1)
                 regions["rules-rule"] = Region(area.x, top - 1, area.width, 1)
@@ -72,18 +72,18 @@ class AlarmsPage(ListPage):
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
-        self._again()
+        self._sync_alarms()
 
     def tick(self, now: float) -> bool:
-        return self._again() or super().tick(now)
+        return self._sync_alarms() or super().tick(now)
 
-    def _again(self) -> bool:
+    def _sync_alarms(self) -> bool:
         """Shows alarms that have changed."""
         state = self.ui.alarms.state
-        if self.moment is None or state is self._seen:
+        if self.ctx is None or state is self._seen:
             return False
         self._seen = state
-        self.table.update(self.moment)
+        self.table.update(self.ctx)
         self.show_all()
         return True
 
@@ -95,25 +95,31 @@ class AlarmsPage(ListPage):
         count = f"{len(alarms.rules)}{f', {off} off' if off else ''}"
         self.rules_rule.show((("Rules", ""),), ((count, "muted"),), active=False)
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         alarms = self.ui.alarms.state
-        now = [alarms.is_muted(alarm, moment.now) for alarm in alarms.listed if alarm.over is None]
-        over = len(alarms.listed) - len(now)
-        parts = ((now.count(False), "open", "err"), (now.count(True), "muted", "muted"), (over, "over", "muted"))
-        return line(*((f"{count} {word}   ", tone) for count, word, tone in parts if count), ("newest first", "muted"))
+        muted = [alarms.is_muted(alarm, ctx.now) for alarm in alarms.listed if alarm.over is None]
+        resolved = len(alarms.listed) - len(muted)
+        parts = (
+            (muted.count(False), "open", "err"),
+            (muted.count(True), "muted", "muted"),
+            (resolved, "over", "muted"),
+        )
+        return line(
+            *((f"{count} {label}   ", tone) for count, label, tone in parts if count), ("newest first", "muted")
+        )
 
     # Muting
 
     def _mute(self) -> None:
         alarm: Alarm | None = self.one_row()
-        if alarm is None or self.moment is None:
+        if alarm is None or self.ctx is None:
             return
         alarms = self.ui.alarms.state
-        if alarms.rule_of(alarm).spares(alarm.name):
+        if alarms.rule_of(alarm).excludes(alarm.name):
             self.ui.hint(
-                f"off in [alarms.{alarm.rule}] names it: take it out of {folders.short(folders.config_file())}"
+                f"off in [alarms.{alarm.rule}] names it: take it out of {folders.abbreviate(folders.config_file())}"
             )
-        elif alarms.is_muted(alarm, self.moment.now):
+        elif alarms.is_muted(alarm, self.ctx.now):
             self.silence([alarm], 0.0, f"{alarm.name} is not muted any more")
         else:
             self.ui.prompt_pane.open(MutePrompt(self, alarm))
@@ -125,16 +131,16 @@ class AlarmsPage(ListPage):
         else:
             self.ui.hint("no alarm is open")
 
-    def silence(self, alarms: Sequence[Alarm], until: float | None, said: str) -> None:
+    def silence(self, alarms: Sequence[Alarm], until: float | None, message: str) -> None:
         """Mutes alarms until a time, else until they are over."""
         watch = self.ui.alarms
         for alarm in alarms:
             watch.state = mute(watch.state, alarm, until)
-        self._again()
-        self.ui.say(said)
+        self._sync_alarms()
+        self.ui.show_message(message)
 
 
-class MutePrompt(Asked):
+class MutePrompt(Prompt):
     """For how long an alarm is to be silent."""
 
     def __init__(self, page: AlarmsPage, alarm: Alarm) -> None:
@@ -145,10 +151,12 @@ class MutePrompt(Asked):
 
     def rows(self, cells: int) -> Sequence[Line]:
         always = f"always: the rule {self._alarm.rule} for this name, written into the configuration"
-        return [line((key, "strong bold"), f"  {text}") for key, text in zip("123", (*_TIMES, always), strict=True)]
+        return [
+            line((key, "strong bold"), f"  {text}") for key, text in zip("123", (*_MUTE_DURATIONS, always), strict=True)
+        ]
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("1", _TIMES[0]), ("2", _TIMES[1]), ("3", "always"))
+        return (("1", _MUTE_DURATIONS[0]), ("2", _MUTE_DURATIONS[1]), ("3", "always"))
 
     def press(self, key: str, character: str | None) -> None:
         page, alarm = self._page, self._alarm
@@ -160,11 +168,11 @@ class MutePrompt(Asked):
             return
         page.ui.prompt_pane.close()
         until = {"1": None, "2": page.ui.session.clock() + HOUR, "3": 0.0}[character]
-        how = (*_TIMES, "for good")[int(character) - 1]
+        how = (*_MUTE_DURATIONS, "for good")[int(character) - 1]
         try:
             if character == "3":
-                page.ui.alarms.spare(alarm)
-        except ConfigRefused as error:
+                page.ui.alarms.silence(alarm)
+        except ConfigWriteError as error:
             how = "until dnet-tui ends"
-            page.ui.say(str(error), bad=True)
+            page.ui.show_message(str(error), bad=True)
         page.silence([alarm], until, f"{alarm.name} is muted {how}")

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind, Snapshot
-from tui.frame.session import Composer, ContextRow
+from tui.frame.session import ContextRow, SessionFactory
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
-from tui.tables.spec import Column, Moment, TableSpec
+from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import Line
 
 
-def contexts_table(composer: Composer) -> TableSpec[ContextRow]:
+def contexts_table(composer: SessionFactory) -> TableSpec[ContextRow]:
     """Rows are asked of the composer each time they are projected, so that a new context is seen."""
 
-    def rows(_snapshot: Snapshot, _place: Place) -> list[ContextRow]:
+    def rows(_snapshot: Snapshot, _location: Location) -> list[ContextRow]:
         return list(composer.contexts())
 
     return TableSpec(
@@ -33,11 +33,11 @@ def contexts_table(composer: Composer) -> TableSpec[ContextRow]:
     )
 
 
-def _name(row: ContextRow, _moment: Moment) -> Line:
+def _name(row: ContextRow, _ctx: RenderContext) -> Line:
     return ((row.name, ""), (f" {sym('leader')}" if row.current else "", "accent"))
 
 
-def _about(row: ContextRow, _moment: Moment) -> Line:
+def _about(row: ContextRow, _ctx: RenderContext) -> Line:
     if row.problem:
         return ((row.problem, "err"),)
     return ((row.description, "muted"),)

@@ -7,16 +7,16 @@ from dataclasses import replace
 
 from backends.api import Interest, Json
 from backends.model import ContainerDetail, Key, Kind, LinkState
-from backends.state.load import remembered_as
+from backends.state.load import history_key
 from backends.wire.decode import config_content, container_detail
 from tui.actions.objects import name_of
 from tui.details.describe import describe
 from tui.details.storage import content_rows
 from tui.frame.states import connecting
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import GONE, InspectPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line
 
 #: Kinds that are listed only while something on screen needs them.
@@ -29,29 +29,29 @@ class DescribePage(InspectPage):
 
     TITLE = "describe"
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self._container: ContainerDetail | None = None
         self._content: bytes | None = None
         self._command = CommandReader(self, self._show)
 
-    def open(self, place: Place, moment: Moment) -> None:
-        if place.scope != self.place.scope:
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        if location.scope != self.location.scope:
             self._container = self._content = None
-        self._command.forget()
-        super().open(place, moment)
+        self._command.invalidate()
+        super().open(location, ctx)
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if name != "copy-with-secrets":
             return super().act(name, arguments)
-        copy_command(self.ui, self.place.scope[-1], secrets=True)
+        copy_command(self.ui, self.location.scope[-1], secrets=True)
         return True
 
     def inspects(self, key: Key) -> bool:
         return key.kind in (Kind.CONTAINER, Kind.CONFIG)
 
-    def take(self, document: Json) -> None:
-        if self.place.scope[-1].kind is Kind.CONFIG:
+    def apply_response(self, document: Json) -> None:
+        if self.location.scope[-1].kind is Kind.CONFIG:
             self._content = config_content(document)
         else:
             self._container = container_detail(document)
@@ -59,29 +59,29 @@ class DescribePage(InspectPage):
     def text(self) -> str:
         return super().text() if self._content is None else self._content.decode("utf-8", "replace")
 
-    def file_name(self, moment: Moment) -> str:
-        return super().file_name(moment) if self._content is None else name_of(moment.snapshot, self.place.scope[-1])
+    def file_name(self, ctx: RenderContext) -> str:
+        return super().file_name(ctx) if self._content is None else name_of(ctx.snapshot, self.location.scope[-1])
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
-        key = self.place.scope[-1]
-        found = describe(key, self._command.supply(self.ui, moment, key), width, self._container)
-        if found is not None:
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        key = self.location.scope[-1]
+        detail = describe(key, self._command.supply(self.ui, ctx, key), width, self._container)
+        if detail is not None:
             if self._content is None:
-                return found.lines
-            state, *rest = found.lines
+                return detail.lines
+            state, *rest = detail.lines
             return (state, *content_rows(self._content), BLANK, *rest)
-        if key.kind in _LISTED and not self._read_all(moment, key.kind):
-            return (BLANK, connecting(moment, self.ui.session))
+        if key.kind in _LISTED and not self._is_fully_listed(ctx, key.kind):
+            return (BLANK, connecting(ctx, self.ui.session))
         return GONE
 
-    def _read_all(self, moment: Moment, kind: Kind) -> bool:
+    def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
         """True if a kind was listed on every node where the object may be: of a container where its task runs."""
-        snapshot = moment.snapshot
+        snapshot = ctx.snapshot
         if kind not in snapshot.listed:
             return False
-        task = next((snapshot.tasks.get(key.id) for key in self.place.scope if key.kind is Kind.TASK), None)
+        task = next((snapshot.tasks.get(key.id) for key in self.location.scope if key.kind is Kind.TASK), None)
         link = snapshot.links.get(task.node_id) if task is not None else None
-        if task is None or task.node_id == snapshot.node_id or not moment.reaching:
+        if task is None or task.node_id == snapshot.node_id or not ctx.ssh_enabled:
             return True
         if link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING):
             return True
@@ -90,13 +90,13 @@ class DescribePage(InspectPage):
     @property
     def interest(self) -> Interest:
         """The object, whatever list was on screen before; of a task also its container."""
-        wanted = super().interest
-        kinds, services = wanted.kinds, wanted.services
+        base = super().interest
+        kinds, services = base.kinds, base.services
         for key in self.targets:
-            task = self._moment.snapshot.tasks.get(key.id) if self._moment and key.kind is Kind.TASK else None
+            task = self._ctx.snapshot.tasks.get(key.id) if self._ctx and key.kind is Kind.TASK else None
             if task is not None:
                 kinds, services = kinds | {Kind.CONTAINER}, services | {task.service_id}
             elif key.kind in _LISTED:
                 kinds |= {key.kind}
-        kept = {remembered_as(self._moment.snapshot, key) for key in self.targets if self._moment} - {""}
-        return replace(wanted, kinds=kinds, services=services, load=True, kept=wanted.kept | kept)
+        tracked = {history_key(self._ctx.snapshot, key) for key in self.targets if self._ctx} - {""}
+        return replace(base, kinds=kinds, services=services, load=True, visible=base.visible | tracked)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
 from tui.tables.disk import disk_table
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from backends.disk_usage import DiskUse
@@ -16,28 +16,28 @@ if TYPE_CHECKING:
 class DiskPage(ListPage):
     """List that is asked for once: engines measure every volume for it."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, disk_table(lambda: self._uses), "disk")
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, disk_table(lambda: self._uses), "disk")
         self._uses: tuple[DiskUse, ...] | None = None
-        self._acts["disk-again"] = self._ask_again
+        self._acts["disk-again"] = self._start_measuring
 
-    def open(self, place: Place, moment: Moment) -> None:
-        super().open(place, moment)
-        self._ask_again()
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        super().open(location, ctx)
+        self._start_measuring()
 
-    def is_listed(self, moment: Moment) -> bool:
+    def is_listed(self, ctx: RenderContext) -> bool:
         return self._uses is not None
 
-    def _ask_again(self) -> None:
+    def _start_measuring(self) -> None:
         self.ui.hint("measuring the disks of all nodes")
-        self.ui.begin(self._ask(), "disk")
+        self.ui.start_task(self._measure(), "disk")
 
-    async def _ask(self) -> None:
-        from backends.disk_usage import ask_all
+    async def _measure(self) -> None:
+        from backends.disk_usage import query_all
 
-        self._uses = await ask_all(self.ui.cluster)
+        self._uses = await query_all(self.ui.cluster)
         self.ui.hint("")
-        if self.moment is not None and self.is_mounted:
+        if self.ctx is not None and self.is_mounted:
             self.spec = disk_table(lambda: self._uses, any(one.disk for one in self._uses))
-            self.table.show(self.spec, self.place, self.moment)
+            self.table.show(self.spec, self.location, self.ctx)
             self.show_all()

@@ -16,40 +16,40 @@ from backends.model import Key, Kind, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import plural
 from tui.actions.objects import find
-from tui.actions.trace_ends import KINDS
+from tui.actions.trace_endpoints import KINDS
 from tui.bridge import Frame
 from tui.frame.saving import save_text
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
-from tui.screens.entering import enter
+from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
-from tui.tables.doctor import Examined, doctor_table, summary
-from tui.tables.spec import Moment
+from tui.tables.doctor import DoctorResult, doctor_table, summary
+from tui.tables.spec import RenderContext
 from tui.text.span import Line, joined
 from tui.widgets.lines import LinesView
-from tui.widgets.rows import lines_wanted
+from tui.widgets.rows import lines_needed
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
-    from backends.faults.fault import Fault
+    from backends.faults.fault import NetworkFault
     from tui.tables.doctor import DoctorRow
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 #: Seconds after which an examination is old: whoever comes to the page then wants a new one.
-_FRESH = 10.0
+_MAX_AGE = 10.0
 
 
 class DoctorPage(ListPage):
     """List of findings, with all that is good below it where there is room."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, doctor_table(lambda: self._found), "doctor")
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, doctor_table(lambda: self._result), "doctor")
         self.rest_rule = TitleRule(id="rest-rule")
         self.rest = LinesView(id="rest", margin=2)
-        self._found: Examined | None = None
-        self._examining: asyncio.Task[None] | None = None
-        self._begun = False
-        self._acts |= {"doctor-run": self._begin, "copy-command": self._copy, "doctor-trace": self._trace}
+        self._result: DoctorResult | None = None
+        self._check_task: asyncio.Task[None] | None = None
+        self._checks_started = False
+        self._acts |= {"doctor-run": self._start_checks, "copy-command": self._copy, "doctor-trace": self._trace}
 
     def compose(self) -> ComposeResult:
         yield from super().compose()
@@ -63,73 +63,73 @@ class DoctorPage(ListPage):
     def regions(self, width: int, height: int) -> dict[str, Region]:
         regions = super().regions(width, height)
         area = regions.get("list")
-        if area is not None and self._found is not None:
-            wanted = lines_wanted(self.spec, self._found.rows(), self.moment, area.width) + 1 if self.moment else 0
-            if area.height - wanted - 1 >= len(summary(self._found, area.width - 4)):
+        if area is not None and self._result is not None:
+            needed = lines_needed(self.spec, self._result.rows(), self.ctx, area.width) + 1 if self.ctx else 0
+            if area.height - needed - 1 >= len(summary(self._result, area.width - 4)):
                 # Its columns have no titles: it begins below the rule.
-                regions["list"] = Region(area.x, area.y - 1, area.width, wanted + 1)
-                regions["rest-rule"] = Region(area.x, area.y + wanted, area.width, 1)
-                regions["rest"] = Region(area.x, area.y + wanted + 1, area.width, area.height - wanted - 1)
+                regions["list"] = Region(area.x, area.y - 1, area.width, needed + 1)
+                regions["rest-rule"] = Region(area.x, area.y + needed, area.width, 1)
+                regions["rest"] = Region(area.x, area.y + needed + 1, area.width, area.height - needed - 1)
                 if "line" in regions:
-                    self.line.show({0: "┬", area.y + wanted: "┤"})
+                    self.line.show({0: "┬", area.y + needed: "┤"})
             else:
                 regions["list"] = Region(area.x, area.y - 1, area.width, area.height + 1)
         return regions
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
-        super().open(place, moment)
-        if self._found is None or time.time() - self._found.report.at > _FRESH:
-            self._begin()
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        super().open(location, ctx)
+        if self._result is None or time.time() - self._result.report.at > _MAX_AGE:
+            self._start_checks()
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
-        if not self._begun:
-            self._begin()
+        if not self._checks_started:
+            self._start_checks()
 
     def close(self) -> None:
         """Ends an examination: the programs on the nodes end their tests by themselves."""
-        if self._examining is not None:
-            self._examining.cancel()
-            self._examining = None
+        if self._check_task is not None:
+            self._check_task.cancel()
+            self._check_task = None
 
     # The examination
 
-    def _begin(self) -> None:
+    def _start_checks(self) -> None:
         """Begins as soon as it is known what there is to look at."""
         self.close()
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
-            self._begun = True
-            self._examining = self.ui.begin(self._run(), "the examination")
+            self._checks_started = True
+            self._check_task = self.ui.start_task(self._run(), "the examination")
         self.show_rules()
 
     async def _run(self) -> None:
         from backends.doctor.examine import examine
-        from backends.doctor.kept import brief, earlier, keep
+        from backends.doctor.history import load_runs, save_run, summarize
 
         cluster, journal = self.ui.cluster, self.ui.session.journal
         path = journal.parent / "doctor.json" if journal is not None else None
         try:
-            if not await enter(self.ui, tuple(cluster.snapshot.nodes) or (cluster.snapshot.node_id,)):
+            if not await prepare_node_access(self.ui, tuple(cluster.snapshot.nodes) or (cluster.snapshot.node_id,)):
                 return
             report = await examine(cluster)
-            runs = earlier(path, cluster.snapshot)
-            if path is None and self._found is not None:
-                runs = (brief(self._found.report), *self._found.runs)
-            self._found = Examined(report=report, runs=runs)
+            runs = load_runs(path, cluster.snapshot)
+            if path is None and self._result is not None:
+                runs = (summarize(self._result.report), *self._result.runs)
+            self._result = DoctorResult(report=report, runs=runs)
             if path is not None:
-                keep(path, cluster.snapshot, report)
+                save_run(path, cluster.snapshot, report)
         except OSError as error:
-            self.ui.say(folders.unwritable(str(path), error), bad=True)
+            self.ui.show_message(folders.write_error_message(str(path), error), bad=True)
         finally:
-            self._examining = None
-            if self.moment is not None and self.is_mounted:
-                self.table.update(self.moment)
+            self._check_task = None
+            if self.ctx is not None and self.is_mounted:
+                self.table.update(self.ctx)
                 if self.table.rows_shown:
                     self.table.move_to(self.table.rows_shown[0].key)
-                self.divide()
+                self.relayout()
                 self.show_all()
 
     # Asked by the screen
@@ -138,25 +138,25 @@ class DoctorPage(ListPage):
     def interest(self) -> Interest:
         return Interest(_NEEDS)
 
-    def is_listed(self, moment: Moment) -> bool:
-        return self._found is not None or (self._begun and self._examining is None)
+    def is_listed(self, ctx: RenderContext) -> bool:
+        return self._result is not None or (self._checks_started and self._check_task is None)
 
     # Content
 
     def show_all(self) -> None:
         super().show_all()
-        if self._found is not None:
-            self.rest.show(summary(self._found, max(20, self.table.size.width - 4)))
+        if self._result is not None:
+            self.rest.show(summary(self._result, max(20, self.table.size.width - 4)))
             self.rest_rule.show((("Good, and ways between nodes", ""),), (), active=False)
 
-    def counted(self, moment: Moment) -> Line:
-        if self._found is None and not self._examining:
+    def title_counts(self, ctx: RenderContext) -> Line:
+        if self._result is None and not self._check_task:
             return ()
-        if self._examining or self._found is None:
+        if self._check_task or self._result is None:
             return ((f"{sym('changing')} examining all nodes", "chg"),)
-        report = self._found.report
+        report = self._result.report
         faults = plural(len(report.faults), "finding")
-        return ((f"{faults}, {len(report.good)} checks good, {report.seconds:.1f} s", ""),)
+        return ((f"{faults}, {len(report.passed)} checks good, {report.seconds:.1f} s", ""),)
 
     def _activate(self) -> None:
         """Shows the evidence."""
@@ -166,52 +166,52 @@ class DoctorPage(ListPage):
 
     def _copy(self) -> None:
         row: DoctorRow | None = self.one_row()
-        if row is not None and row.fault is not None and row.fault.mend:
-            self.ui.copy(row.fault.mend, "the mend")
+        if row is not None and row.fault is not None and row.fault.fix:
+            self.ui.copy(row.fault.fix, "the mend")
         elif row is not None:
             self.ui.hint(
                 "there is no command that mends it" if row.fault is not None else "nothing is to be mended here"
             )
 
     def _trace(self) -> None:
-        row, moment = self.one_row(), self.moment
-        ends = _ends(row.fault, moment.snapshot) if row is not None and row.fault is not None and moment else None
+        row, ctx = self.one_row(), self.ctx
+        ends = _affected_pair(row.fault, ctx.snapshot) if row is not None and row.fault is not None and ctx else None
         if ends is not None:
-            self.ui.go(Place("trace", ends[:1], argument=ends[1]))
+            self.ui.go(Location("trace", ends[:1], argument=ends[1]))
         elif row is not None:
             self.ui.hint("no two containers are known to suffer from it")
 
     def _save(self, arguments: Sequence[str]) -> None:
         """Saves the whole report as text."""
-        found, moment = self._found, self.moment
-        if found is None or moment is None:
+        result, ctx = self._result, self.ctx
+        if result is None or ctx is None:
             self.ui.hint("there is no report yet")
             return
-        parts = [self.spec.detail(row, moment, 100) for row in found.rows()] if self.spec.detail else []
-        when = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(found.report.at))
-        head = f"Networks of {plural(len(found.report.nodes), 'node')}, examined {when}"
+        parts = [self.spec.detail(row, ctx, 100) for row in result.rows()] if self.spec.detail else []
+        when = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(result.report.at))
+        head = f"Networks of {plural(len(result.report.nodes), 'node')}, examined {when}"
         text = "\n\n".join((head, *(f"{part.title}\n{joined(part.lines)}" for part in parts)))
-        said, bad = save_text(text + "\n", "doctor.txt", arguments, moment.now)
-        self.ui.say(said, bad=bad)
+        message, bad = save_text(text + "\n", "doctor.txt", arguments, ctx.now)
+        self.ui.show_message(message, bad=bad)
 
 
-def _ends(fault: Fault, snapshot: Snapshot) -> tuple[Key, str] | None:
+def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] | None:
     """Returns two ends that suffer from a fault: those that it names, else tasks of one network on its nodes."""
     index = relations(snapshot)
     nodes = {name: id for id, name in index.node_names.items()}
     source, target = fault.where.source or fault.where.node, fault.where.target
     if source and target and source not in nodes:
-        found = find(snapshot, source, KINDS)
-        return (found, target) if isinstance(found, Key) else None
+        source_key = find(snapshot, source, KINDS)
+        return (source_key, target) if isinstance(source_key, Key) else None
     service = next((one for one in snapshot.services.values() if one.name == target), None)
     if service is not None:
         caller = next((one.service for one in index.reaches(service) if index.tasks_of(one.service.id)), None)
         return (caller.key, target) if caller is not None else None
-    for one in index.tasks_on(nodes.get(source, "")):
-        for attached in one.networks if one.state == "running" else ():
+    for task in index.tasks_on(nodes.get(source, "")):
+        for attached in task.networks if task.state == "running" else ():
             network = snapshot.networks.get(attached.network_id)
             for other in index.tasks_in(attached.network_id) if network is not None and not network.ingress else ():
-                there = other.node_id == nodes[target] if target in nodes else other.node_id != one.node_id
-                if there and other.state == "running":
-                    return one.key, index.task_name(other)
+                on_target = other.node_id == nodes[target] if target in nodes else other.node_id != task.node_id
+                if on_target and other.state == "running":
+                    return task.key, index.task_name(other)
     return None

@@ -8,20 +8,20 @@ from textual.geometry import Region
 from tui.bridge import Frame
 from tui.details.network.drivers import DRIVER_TABLE, DriverRow
 from tui.details.network.model import model_lines
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 
 #: Rows of the drawing below which it is not worth its place.
-LEAST = 6
+MIN_DIAGRAM_ROWS = 6
 
 
 class DriversPage(ListPage):
     """A list like any other; the drawing stands where others have the events."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, DRIVER_TABLE, "drivers")
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, DRIVER_TABLE, "drivers")
         self.body = LinesView(id="body", margin=0)
         self.body_rule = TitleRule(id="body-rule")
 
@@ -43,7 +43,7 @@ class DriversPage(ListPage):
         # The heads of the columns, and two rows for each driver.
         rows = min(1 + 2 * max(1, self.table.total), max(5, space.height // 2))
         rest = space.height - rows - 1
-        if rest >= LEAST:
+        if rest >= MIN_DIAGRAM_ROWS:
             regions["list"] = Region(space.x, space.y, space.width, rows)
             regions["body-rule"] = Region(space.x, space.y + rows, space.width, 1)
             regions["body"] = Region(space.x, space.y + rows + 1, space.width, rest)
@@ -53,7 +53,7 @@ class DriversPage(ListPage):
 
     def show_all(self) -> None:
         super().show_all()
-        self.divide()
+        self.relayout()
         self._show_body()
 
     def frame(self, frame: Frame) -> None:
@@ -66,12 +66,12 @@ class DriversPage(ListPage):
         self._show_body()
 
     def _show_body(self) -> None:
-        if self.moment is None:
+        if self.ctx is None:
             return
         row = self.table.cursor_row
         driver = row.name if isinstance(row, DriverRow) else ""
         width = max(20, self.body.text_width)
-        self.body.show(model_lines(self.moment, width, driver), stale=self.stale)
+        self.body.show(model_lines(self.ctx, width, driver), stale=self.stale)
         self.body_rule.show((("The container network model, with your networks", ""),), (), active=False)
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
@@ -81,4 +81,4 @@ class DriversPage(ListPage):
     def _activate(self) -> None:
         row = self.one_row()
         if isinstance(row, DriverRow):
-            self.ui.go(Place("networks", argument=row.name))
+            self.ui.go(Location("networks", argument=row.name))

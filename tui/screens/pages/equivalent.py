@@ -11,7 +11,7 @@ from backends.errors import BackendError
 from backends.model import Container, Key, Network, Service, Snapshot, Volume
 from backends.state.wording import listing
 from tui.actions.objects import get
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from textual.widget import Widget
@@ -34,26 +34,26 @@ class CommandReader:
 
     def __init__(self, page: Widget, redraw: Callable[[], None]) -> None:
         self._page, self._redraw = page, redraw
-        self._wanted: tuple[Key, object] | None = None
+        self._cache_key: tuple[Key, object] | None = None
         self._commands: dict[Key, tuple[str, str]] = {}
         self._task: asyncio.Task[None] | None = None
 
-    def supply(self, ui: ScreenUi, moment: Moment, key: Key) -> Moment:
+    def supply(self, ui: ScreenUi, ctx: RenderContext, key: Key) -> RenderContext:
         """Adds the command to a moment if it is known, and reads it if the object is new or has changed."""
-        if not _needs_reading(moment.snapshot, key):
-            return moment
-        target = get(moment.snapshot, key)
-        wanted = (key, target.version if isinstance(target, Service) else target)
-        if wanted != self._wanted:
-            self.forget()
-            self._wanted, self._task = wanted, ui.begin(self._read(ui, key), "reading the command")
-        return replace(moment, commands=self._commands)
+        if not _needs_reading(ctx.snapshot, key):
+            return ctx
+        target = get(ctx.snapshot, key)
+        cache_key = (key, target.version if isinstance(target, Service) else target)
+        if cache_key != self._cache_key:
+            self.invalidate()
+            self._cache_key, self._task = cache_key, ui.start_task(self._read(ui, key), "reading the command")
+        return replace(ctx, commands=self._commands)
 
-    def forget(self) -> None:
+    def invalidate(self) -> None:
         """Makes the next ``supply`` read anew."""
         if self._task is not None:
             self._task.cancel()
-        self._wanted = self._task = None
+        self._cache_key = self._task = None
 
     async def _read(self, ui: ScreenUi, key: Key) -> None:
         try:
@@ -66,12 +66,14 @@ class CommandReader:
 
 def copy_command(ui: ScreenUi, key: Key, *, secrets: bool) -> None:
     """Copies the command that recreates a service, container, network or volume."""
-    ui.begin(_copy(ui, key, secrets), "copying the command")
+    ui.start_task(_copy(ui, key, secrets), "copying the command")
 
 
 async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
     if not _needs_reading(ui.cluster.snapshot, key):
-        ui.say("Only services, volumes, standalone containers and user-defined networks have such a command.", bad=True)
+        ui.show_message(
+            "Only services, volumes, standalone containers and user-defined networks have such a command.", bad=True
+        )
         return
     command, note = await _command(ui, key, secrets=secrets)
     ui.copy(command, f"the {'incomplete ' if note else ''}docker command{' with its secrets' if secrets else ''}")

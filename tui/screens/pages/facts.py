@@ -13,9 +13,9 @@ from tui.bridge import Frame
 from tui.frame import states, titles
 from tui.frame.interest import ALWAYS
 from tui.frame.states import ScreenState
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.text import TextPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line, joined
 from tui.widgets.lines import LinesView
 
@@ -33,32 +33,32 @@ class FactsPage(TextPage):
 
     view: LinesView
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, LinesView(id=f"{place.view}-text", margin=self.MARGIN))
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, LinesView(id=f"{location.view}-text", margin=self.MARGIN))
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         """The lines of the page at a width in cells."""
         raise NotImplementedError
 
     def text(self) -> str:
         return joined(self.view.lines)
 
-    def open(self, place: Place, moment: Moment) -> None:
-        same = place.scope == self.place.scope and place.argument == self.place.argument
-        self.place, self._moment = place, moment
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        same = location.scope == self.location.scope and location.argument == self.location.argument
+        self.location, self._ctx = location, ctx
         self._show(keep=same)
-        self.set_filter(place.filter)
+        self.set_filter(location.filter)
 
     def frame(self, frame: Frame) -> None:
-        self._moment = frame.moment
+        self._ctx = frame.ctx
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.keys:
             self._show()
 
     def tick(self, now: float) -> bool:
-        if self._moment is None:
+        if self._ctx is None:
             return False
-        self._moment = replace(self._moment, now=now)
+        self._ctx = replace(self._ctx, now=now)
         before = self.view.lines
         self._show()
         return self.view.lines != before
@@ -73,68 +73,68 @@ class FactsPage(TextPage):
         networks = frozenset(key.id for key in self.targets if key.kind is Kind.NETWORK)
         return Interest(self.NEEDS | ALWAYS, services, networks)
 
-    def as_of(self, moment: Moment) -> Line:
-        stale = states.state_of(moment.snapshot) is ScreenState.STALE or states.leaderless(
-            moment.snapshot, self.place.view
+    def as_of(self, ctx: RenderContext) -> Line:
+        stale = states.state_of(ctx.snapshot) is ScreenState.STALE or states.leaderless(
+            ctx.snapshot, self.location.view
         )
-        return titles.as_of(states.read_at(moment.snapshot, self.place.view), moment.now) if stale else ()
+        return titles.as_of(states.read_at(ctx.snapshot, self.location.view), ctx.now) if stale else ()
 
     def _show(self, *, keep: bool = True) -> None:
-        moment = self._moment
-        if moment is None or not self.ready:
+        ctx = self._ctx
+        if ctx is None or not self.ready:
             return
         width = max(10, self.view.text_width)
-        connecting = states.state_of(moment.snapshot) is ScreenState.CONNECTING and moment.snapshot.engine is None
+        connecting = states.state_of(ctx.snapshot) is ScreenState.CONNECTING and ctx.snapshot.engine is None
         if connecting and self.page_id != "help":
-            lines: Sequence[Line] = (BLANK, states.connecting(moment, self.ui.session))
+            lines: Sequence[Line] = (BLANK, states.connecting(ctx, self.ui.session))
         else:
-            lines = states.notice(moment, self.place.view, width) or self.rows(moment, width)
-        self.view.show(lines, keep=keep, stale=bool(self.as_of(moment)))
+            lines = states.notice(ctx, self.location.view, width) or self.rows(ctx, width)
+        self.view.show(lines, keep=keep, stale=bool(self.as_of(ctx)))
         self._show_rule()
 
 
 class InspectPage(FactsPage):
     """Asks the engine for its object when it opens and whenever that changed, so that the text is true."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
-        self._asking: asyncio.Task[None] | None = None
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
+        self._inspect_task: asyncio.Task[None] | None = None
 
     def inspects(self, key: Key) -> bool:
         """True if the engine knows more of an object than the snapshot."""
         return True
 
-    def take(self, document: Json) -> None:
+    def apply_response(self, document: Json) -> None:
         """Takes the engine's answer."""
         raise NotImplementedError
 
-    def refused(self, error: BackendError) -> None:
+    def apply_error(self, error: BackendError) -> None:
         """Takes an error instead of the answer."""
 
-    def open(self, place: Place, moment: Moment) -> None:
-        super().open(place, moment)
-        self._ask()
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        super().open(location, ctx)
+        self._start_inspect()
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
-        if frame.changes is not None and frame.changes.keys.intersection(self.place.scope[-1:]):
-            self._ask()
+        if frame.changes is not None and frame.changes.keys.intersection(self.location.scope[-1:]):
+            self._start_inspect()
 
     def close(self) -> None:
-        if self._asking is not None:
-            self._asking.cancel()
-            self._asking = None
+        if self._inspect_task is not None:
+            self._inspect_task.cancel()
+            self._inspect_task = None
 
-    def _ask(self) -> None:
+    def _start_inspect(self) -> None:
         self.close()
-        for key in self.place.scope[-1:]:
+        for key in self.location.scope[-1:]:
             if self.inspects(key):
-                self._asking = asyncio.create_task(self._read(key), name=f"inspect {key.id[:12]}")
+                self._inspect_task = asyncio.create_task(self._read(key), name=f"inspect {key.id[:12]}")
 
     async def _read(self, key: Key) -> None:
         try:
-            self.take(await self.ui.cluster.inspect(key))
+            self.apply_response(await self.ui.cluster.inspect(key))
         except BackendError as error:
-            self.refused(error)
+            self.apply_error(error)
         if self.is_mounted:
             self._show()

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
 from tui.tables.forwards import forwards_table
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from backends.forwards import Forward
@@ -16,35 +16,37 @@ if TYPE_CHECKING:
 class ForwardsPage(ListPage):
     """List that is counted anew each second."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, forwards_table(lambda: self.ui.forwards.open.values()), "forwards")
-        self._acts |= {"forward-end": self._end, "forward-copy": self._copy}
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, forwards_table(lambda: self.ui.forwards.open.values()), "forwards")
+        self._acts |= {"forward-end": self._stop_forward, "forward-copy": self._copy}
 
-    def open(self, place: Place, moment: Moment) -> None:
-        super().open(place, moment)
-        self._again()
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        super().open(location, ctx)
+        self._redraw()
 
     def tick(self, now: float) -> bool:
         before = self.table.rows_rendered
-        self._again()
+        self._redraw()
         return super().tick(now) or self.table.rows_rendered != before
 
-    def _again(self) -> None:
-        if self.moment is not None:
-            self.table.update(self.moment)
+    def _redraw(self) -> None:
+        if self.ctx is not None:
+            self.table.update(self.ctx)
             self.show_detail()
             self.show_rules()
 
-    def _end(self) -> None:
+    def _stop_forward(self) -> None:
         row: Forward | None = self.one_row()
         if row is not None:
             self.ui.forwards.end(row.id)
-            self._again()
-            self.ui.say(
-                f"{row.listens} is closed; its open connections go on" if row.now else f"{row.listens} is closed"
+            self._redraw()
+            self.ui.show_message(
+                f"{row.listen_address} is closed; its open connections go on"
+                if row.active
+                else f"{row.listen_address} is closed"
             )
 
     def _copy(self) -> None:
         row: Forward | None = self.one_row()
         if row is not None:
-            self.ui.copy(row.listens, row.listens)
+            self.ui.copy(row.listen_address, row.listen_address)

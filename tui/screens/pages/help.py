@@ -9,9 +9,9 @@ from tui.actions.keys.help import help_page
 from tui.actions.spec import ActionContext
 from tui.frame.chrome import only_kind
 from tui.frame.line_edit import LineEdit
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 
@@ -22,10 +22,10 @@ class HelpPage(FactsPage):
     def targets(self) -> tuple[Key, ...]:
         return ()
 
-    def title(self, moment: Moment) -> Line:
+    def title(self, ctx: RenderContext) -> Line:
         return (("Keys", ""),)
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         return (("/ finds   ", "muted"), (f"keymap {self.ui.keymap.preset}", ""))
 
     @property
@@ -37,11 +37,11 @@ class HelpPage(FactsPage):
         super().set_filter(text, edit)
         self._show(keep=False)
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
-        screen, place = self.ui, self.place
-        cursor = place.cursor
-        asked = Place(place.argument or "overview", place.scope, cursor=cursor)
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        screen, location = self.ui, self.location
+        cursor = location.cursor
+        origin = Location(location.argument or "overview", location.scope, cursor=cursor)
         targets = (cursor,) if cursor is not None else ()
-        context = ActionContext(ui=screen, snapshot=moment.snapshot, place=asked, targets=targets)
-        kind = cursor.kind if cursor is not None else only_kind(asked.view, moment.snapshot)
-        return help_page(screen.keymap, context, width, kind=kind, search=place.filter, ascii=moment.ascii)
+        context = ActionContext(ui=screen, snapshot=ctx.snapshot, location=origin, targets=targets)
+        kind = cursor.kind if cursor is not None else only_kind(origin.view, ctx.snapshot)
+        return help_page(screen.keymap, context, width, kind=kind, search=location.filter, ascii=ctx.ascii)

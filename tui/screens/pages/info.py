@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from backends.model import Kind
 from tui.details.info import info, info_title
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 
@@ -17,8 +17,8 @@ class InfoPage(FactsPage):
     MARGIN = 0
     NEEDS = frozenset({Kind.NODE})
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
-        return info(moment, width)
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        return info(ctx, width)
 
-    def title(self, moment: Moment) -> Line:
-        return (("Info", ""), (f"  {info_title(moment)}", "muted"))
+    def title(self, ctx: RenderContext) -> Line:
+        return (("Info", ""), (f"  {info_title(ctx)}", "muted"))

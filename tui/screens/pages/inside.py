@@ -15,20 +15,20 @@ from backends.redaction import redacted_text
 from backends.state.wording import plural
 from tui.details.load import load_block, percent
 from tui.details.sheet import Sheet
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.screens.pages.facts import GONE, InspectPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import size
 from tui.text.span import Line, line
 
 #: Seconds between two looks at the processes.
-_PACE = 3.0
+_POLL_INTERVAL = 3.0
 #: What the node's ps is asked for; one that does not know these is asked for its own.
 _COLUMNS = "-eo pid,user,pcpu,rss,etime,args"
 _KINDS = {0: ("changed", "chg"), 1: ("added", "ok"), 2: ("deleted", "err")}
 #: Changed files that are shown.
-_MOST = 5000
+_MAX_FILES = 5000
 
 
 class InsidePage(InspectPage):
@@ -37,35 +37,35 @@ class InsidePage(InspectPage):
     TITLE = "inside"
     NEEDS = frozenset({Kind.CONTAINER})
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self._processes: dict[str, Any] = {}
         self._files: Sequence[Any] | None = None
         self._problem = ""
-        self._asked = 0.0
+        self._last_poll = 0.0
 
-    def open(self, place: Place, moment: Moment) -> None:
-        if place.scope != self.place.scope:
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        if location.scope != self.location.scope:
             self._processes, self._files, self._problem = {}, None, ""
-        super().open(place, moment)
+        super().open(location, ctx)
 
     @property
     def interest(self) -> Interest:
-        return replace(super().interest, load=True, processes=self.place.scope[-1].id)
+        return replace(super().interest, load=True, processes=self.location.scope[-1].id)
 
     def tick(self, now: float) -> bool:
-        if now - self._asked >= _PACE and (self._asking is None or self._asking.done()):
-            self._ask()
+        if now - self._last_poll >= _POLL_INTERVAL and (self._inspect_task is None or self._inspect_task.done()):
+            self._start_inspect()
         return super().tick(now)
 
     async def _read(self, key: Key) -> None:
-        self._asked = self.ui.session.clock()
-        found = self.ui.cluster.snapshot.containers.get(key.id)
-        if found is not None:
+        self._last_poll = self.ui.session.clock()
+        container = self.ui.cluster.snapshot.containers.get(key.id)
+        if container is not None:
             try:
-                engine = await self.ui.cluster.engine_at(found.node_id)
+                engine = await self.ui.cluster.engine_at(container.node_id)
                 path = f"/containers/{key.id}"
-                top, files = await asyncio.gather(self._top(found, path), engine.call("GET", f"{path}/changes"))
+                top, files = await asyncio.gather(self._top(container, path), engine.call("GET", f"{path}/changes"))
                 self._processes, self._files, self._problem = (
                     as_object(top),
                     files if isinstance(files, list) else (),
@@ -85,15 +85,15 @@ class InsidePage(InspectPage):
         except BackendError:
             return await engine.call("GET", f"{path}/top")
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
-        container = moment.snapshot.containers.get(self.place.scope[-1].id)
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        container = ctx.snapshot.containers.get(self.location.scope[-1].id)
         if container is None:
-            coming = any(task.container_id == self.place.scope[-1].id for task in moment.snapshot.tasks.values())
-            return (((f"{sym('changing')} its node is being asked", "chg"),),) if coming else GONE
-        sheet = Sheet(moment, width, full=True)
+            expected = any(task.container_id == self.location.scope[-1].id for task in ctx.snapshot.tasks.values())
+            return (((f"{sym('changing')} its node is being asked", "chg"),),) if expected else GONE
+        sheet = Sheet(ctx, width, full=True)
         load_block(sheet, container.key)
         if self._problem:
-            sheet.words(self._problem, "err")
+            sheet.verbatim(self._problem, "err")
         elif self._files is None:
             sheet.text((f"{sym('changing')} asking the engine", "chg"))
         titles, processes = self._processes.get("Titles") or (), self._processes.get("Processes") or ()
@@ -119,13 +119,13 @@ class InsidePage(InspectPage):
             sheet.head("Processes", "none")
             sheet.text((f"The container is {container.state}.", "muted"))
         if self._files is not None:
-            self._changed(sheet, self._files)
+            self._add_changed_files(sheet, self._files)
         return sheet.lines
 
-    def _changed(self, sheet: Sheet, files: Sequence[Any]) -> None:
+    def _add_changed_files(self, sheet: Sheet, files: Sequence[Any]) -> None:
         sheet.head("Changed files", plural(len(files), "file") if files else "none")
         sheet.text(("Since the container was made, outside of its mounts. They go with the container.", "muted"))
-        for entry in files[:_MOST]:
-            word, tone = _KINDS.get(as_object(entry).get("Kind", 0), ("changed", ""))
-            sheet.rows.append(line((f"{word:<9}", tone), str(as_object(entry).get("Path", ""))))
-        sheet.more(len(files) - _MOST)
+        for entry in files[:_MAX_FILES]:
+            label, tone = _KINDS.get(as_object(entry).get("Kind", 0), ("changed", ""))
+            sheet.rows.append(line((f"{label:<9}", tone), str(as_object(entry).get("Path", ""))))
+        sheet.more(len(files) - _MAX_FILES)

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 from backends import folders
 from backends.change.cli.secrets import is_whole
 from backends.change.request import Request
-from backends.change.run.journal import whereabouts
+from backends.change.run.journal import cluster_ids
 from backends.model import Key, Snapshot
 from tui.actions.changing import request_of
-from tui.actions.copy_line import copied_by
-from tui.places import Place
+from tui.actions.copy_line import cp_arguments
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
 from tui.screens.yes_no import YesNo
 from tui.tables.journal import journal_table
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from backends.change.run.journal import Journal, JournalEntry
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
 class JournalPage(ListPage):
     """List that is read again when its file has grown: other sessions of this user write to it as well."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, journal_table(self._all, "memory"), "journal")
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, journal_table(self._all, "memory"), "journal")
         self._stamp: Any = None
         self._entries: Sequence[JournalEntry] = ()
-        self._acts |= {"journal-again": self._again, "journal-undo": self._undo}
+        self._acts |= {"journal-again": self._repeat, "journal-undo": self._undo}
 
     @property
     def _journal(self) -> Journal:
@@ -38,21 +38,21 @@ class JournalPage(ListPage):
     def _all(self) -> Sequence[JournalEntry]:
         return self._entries
 
-    def open(self, place: Place, moment: Moment) -> None:
+    def open(self, location: Location, ctx: RenderContext) -> None:
         path = self._journal.path
-        where = folders.short(str(path)) if path is not None else "memory, for as long as this session runs"
+        where = folders.abbreviate(str(path)) if path is not None else "memory, for as long as this session runs"
         self.spec = journal_table(self._all, where)
         self._read()
-        super().open(place, moment)
-        self.table.update(moment)
+        super().open(location, ctx)
+        self.table.update(ctx)
         self.show_all()
 
     def tick(self, now: float) -> bool:
         """Shows changes that have ended meanwhile."""
         moved = super().tick(now)
-        if self.moment is None or not self._read():
+        if self.ctx is None or not self._read():
             return moved
-        self.table.update(self.moment)
+        self.table.update(self.ctx)
         self.show_detail()
         self.show_rules()
         return True
@@ -63,8 +63,8 @@ class JournalPage(ListPage):
         stamp: Any = None
         if journal.path is not None:
             try:
-                found = journal.path.stat()
-                stamp = (str(journal.path), found.st_size, found.st_mtime)
+                stat = journal.path.stat()
+                stamp = (str(journal.path), stat.st_size, stat.st_mtime)
             except OSError:
                 stamp = str(journal.path)
             if stamp == self._stamp:
@@ -75,26 +75,26 @@ class JournalPage(ListPage):
         return changed
 
     def _activate(self) -> None:
-        self._again()
+        self._repeat()
 
-    def _again(self) -> None:
+    def _repeat(self) -> None:
         """The same line, planned anew; one whose secrets are not kept goes to the command line."""
         entry: JournalEntry | None = self.one_row()
         if entry is None:
             return
         line, screen = entry.line, self.ui
-        if copied := copied_by(line):
+        if copied := cp_arguments(line):
             screen.edit_command(f"cp {copied}")
             return
         if is_whole(line):
-            self._where_it_was(entry, line, "repeat it", lambda: self._plan(entry, line, entry.keys))
+            self._run_if_same_cluster(entry, line, "repeat it", lambda: self._plan(entry, line, entry.keys))
             return
 
         def edit() -> None:
             screen.edit_command(line)
             screen.hint("secrets are not stored: replace *** by them")
 
-        self._where_it_was(entry, line, "repeat it", edit)
+        self._run_if_same_cluster(entry, line, "repeat it", edit)
 
     def _undo(self) -> None:
         entry: JournalEntry | None = self.one_row()
@@ -105,33 +105,37 @@ class JournalPage(ListPage):
         elif not entry.undo:
             self.ui.hint(entry.lost or "it cannot be undone")
         else:
-            self._where_it_was(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
+            self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
 
-    def _where_it_was(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
+    def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
         """Goes on where the change of an entry was made, and nowhere else; asks where the entry does not say."""
         screen = self.ui
         snapshot, context = screen.cluster.snapshot, screen.change_flow.changer.context
-        here = entry.made_in(snapshot)
-        if here:
+        same_cluster = entry.belongs_to(snapshot)
+        if same_cluster:
             go()
-        elif here is None:
-            sentences = (
+        elif same_cluster is None:
+            messages = (
                 f"This entry of an older dnet-tui does not tell its swarm; the context was {entry.context}.",
-                f"Here it goes to {_place(snapshot)}, context {context}:",
+                f"Here it goes to {_describe_cluster(snapshot)}, context {context}:",
                 line,
             )
 
             async def ask() -> None:
-                if await YesNo.answered(screen, f"{what.capitalize()} here?", sentences, "plans it"):
+                if await YesNo.ask(screen, f"{what.capitalize()} here?", messages, "plans it"):
                     go()
 
-            screen.begin(ask(), "journal")
+            screen.start_task(ask(), "journal")
         elif entry.context == context:
-            screen.say(f"{context} was connected to another swarm then: connect to that one to {what}.", bad=True)
+            screen.show_message(
+                f"{context} was connected to another swarm then: connect to that one to {what}.", bad=True
+            )
         elif entry.context in [one.name for one in screen.dnet.composer.contexts()]:
-            screen.say(f"It was made in another swarm: switch with :context {entry.context} to {what}.", bad=True)
+            screen.show_message(
+                f"It was made in another swarm: switch with :context {entry.context} to {what}.", bad=True
+            )
         else:
-            screen.say(f"It was made elsewhere, in {entry.context}: connect there to {what}.", bad=True)
+            screen.show_message(f"It was made elsewhere, in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
         """On the engine that did it, where it was a change of that one alone; to the same objects."""
@@ -143,8 +147,8 @@ class JournalPage(ListPage):
             screen.change(line, targets=targets, typed=line)
 
 
-def _place(snapshot: Snapshot) -> str:
+def _describe_cluster(snapshot: Snapshot) -> str:
     """``the swarm 3xk2… of mgr-1``."""
-    swarm, engine = whereabouts(snapshot)
+    swarm, engine = cluster_ids(snapshot)
     name = snapshot.engine.name if snapshot.engine is not None else ""
     return f"the swarm {swarm[:12]} of {name}" if swarm else f"the engine of {name or engine[:12]}"

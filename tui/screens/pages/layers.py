@@ -10,10 +10,10 @@ from backends.change.steps import segment
 from backends.errors import BackendError
 from backends.model import Key
 from tui.details.sheet import Sheet
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.screens.pages.facts import GONE, InspectPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import ago, plural, size
 from tui.text.span import Line
 
@@ -23,8 +23,8 @@ class LayersPage(InspectPage):
 
     TITLE = "layers"
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self._layers: Sequence[Any] | None = None
         self._problem = ""
 
@@ -33,18 +33,18 @@ class LayersPage(InspectPage):
         if image is not None:
             try:
                 engine = await self.ui.cluster.engine_at(image.node_id)
-                found = await engine.call("GET", f"/images/{segment(image.image_id)}/history")
-                self._layers, self._problem = found if isinstance(found, list) else (), ""
+                history = await engine.call("GET", f"/images/{segment(image.image_id)}/history")
+                self._layers, self._problem = history if isinstance(history, list) else (), ""
             except BackendError as error:
                 self._problem = f"{error} {error.hint}".strip()
         if self.is_mounted:
             self._show()
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
-        image = moment.snapshot.images.get(self.place.scope[-1].id)
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        image = ctx.snapshot.images.get(self.location.scope[-1].id)
         if image is None:
             return GONE
-        sheet = Sheet(moment, width, full=True)
+        sheet = Sheet(ctx, width, full=True)
         if self._layers is None:
             sheet.text((self._problem, "err") if self._problem else (f"{sym('changing')} asking the engine", "chg"))
             return sheet.lines
@@ -53,8 +53,8 @@ class LayersPage(InspectPage):
         sheet.head("Layers", f"{plural(len(filled), 'layer')} with {size(image.size)}")
         sheet.text(("Steps that changed no file have no size.", "muted"))
         for layer in layers:
-            taken = size(layer["Size"]) if layer.get("Size") else ""
-            made = str(layer.get("CreatedBy", "")).removeprefix("/bin/sh -c #(nop)").strip()
-            when = ago(float(layer.get("Created") or 0), moment.now)
-            sheet.text((f"{taken:>10}  ", "strong"), made, (f"  {when}", "muted"), hang=12)
+            layer_size = size(layer["Size"]) if layer.get("Size") else ""
+            created_by = str(layer.get("CreatedBy", "")).removeprefix("/bin/sh -c #(nop)").strip()
+            when = ago(float(layer.get("Created") or 0), ctx.now)
+            sheet.text((f"{layer_size:>10}  ", "strong"), created_by, (f"  {when}", "muted"), hang=12)
         return sheet.lines

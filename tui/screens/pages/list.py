@@ -11,20 +11,20 @@ from textual.geometry import Region
 
 from backends.api import Interest
 from backends.model import Key, Kind
-from tui.actions.line.filter import Filter, compile_filter, values_here
+from tui.actions.line.filter import Filter, available_values, compile_filter
 from tui.bridge import Frame
 from tui.details.events import event_line, newest
 from tui.frame import states, titles
-from tui.frame.interest import COUNTING, interest_of, unread
+from tui.frame.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
 from tui.frame.layout import Layout, joints, list_areas
 from tui.frame.line_edit import LineEdit
 from tui.frame.states import ScreenState
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.page import Page
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.panes import regions_of
-from tui.tables.spec import Detail, Moment, TableSpec
-from tui.tables.unasked import asked_note
+from tui.tables.spec import Detail, RenderContext, TableSpec
+from tui.tables.unconnected import coverage_note
 from tui.text.span import BLANK, Line
 from tui.widgets.events import EventStrip
 from tui.widgets.lines import LinesView
@@ -33,19 +33,19 @@ from tui.widgets.scrolling import MOVES
 from tui.widgets.table import ResourceTable
 
 #: Seconds the cursor rests before the detail follows: a held arrow key must not render each row it passes.
-FOLLOW = 0.03
+FOLLOW_DELAY = 0.03
 #: Lists without the newest events below them: the events themselves, and what no event is about.
-_ALONE = frozenset({"capture", "events", "drivers", "files", "forwards", "journal"})
+_WITHOUT_EVENTS = frozenset({"capture", "events", "drivers", "files", "forwards", "journal"})
 
 
 class ListPage(Page):
     """Shows any table; one instance serves them all."""
 
-    def __init__(self, place: Place, spec: TableSpec[Any], page_id: str = "list") -> None:
+    def __init__(self, location: Location, spec: TableSpec[Any], page_id: str = "list") -> None:
         super().__init__(page_id)
-        self.place = place
+        self.location = location
         self.spec = spec
-        self.table = ResourceTable(spec, place, id="list")
+        self.table = ResourceTable(spec, location, id="list")
         self.detail = LinesView(id="detail")
         self.strip = EventStrip(id="events")
         self.rule = TitleRule(id="rule")
@@ -53,12 +53,12 @@ class ListPage(Page):
         self.events_rule = TitleRule(id="events-rule")
         self.line = VLine(id="line")
         self.lay_out(self.regions)
-        self.moment: Moment | None = None
+        self.ctx: RenderContext | None = None
         self.edit: LineEdit | None = None
         self._filter: Filter | None = None
         self.stale = False
         """True for old rows: the engine is gone, or the swarm has no leader."""
-        self.cut_off = False
+        self.disconnected = False
         """True while the engine is gone, and the stream of events with it."""
         self.shown: Detail | None = None
         self.shown_key: Key | None = None
@@ -89,7 +89,7 @@ class ListPage(Page):
     @property
     def has_events(self) -> bool:
         """True if the strip of events is shown."""
-        return bool(self.shape.events) and self.spec.id not in _ALONE
+        return bool(self.shape.events) and self.spec.id not in _WITHOUT_EVENTS
 
     @property
     def has_detail(self) -> bool:
@@ -109,36 +109,36 @@ class ListPage(Page):
 
     def show_state(self) -> None:
         """Stale, connecting, or why there are no rows."""
-        moment = self.moment
-        if moment is None:
+        ctx = self.ctx
+        if ctx is None:
             return
-        state = states.state_of(moment.snapshot)
-        self.cut_off = state is ScreenState.STALE
-        self.stale = self.cut_off or states.leaderless(moment.snapshot, self.spec.id)
-        notice = states.notice(moment, self.spec.id, max(20, self.table.size.width or self.size.width))
+        state = states.state_of(ctx.snapshot)
+        self.disconnected = state is ScreenState.STALE
+        self.stale = self.disconnected or states.leaderless(ctx.snapshot, self.spec.id)
+        notice = states.notice(ctx, self.spec.id, max(20, self.table.size.width or self.size.width))
         self.table.set_state(
-            notice=notice, stale=self.stale and not notice, connecting=not notice and not self.is_listed(moment)
+            notice=notice, stale=self.stale and not notice, connecting=not notice and not self.is_listed(ctx)
         )
 
-    def is_listed(self, moment: Moment) -> bool:
+    def is_listed(self, ctx: RenderContext) -> bool:
         """True once everything in the list was loaded."""
-        snapshot = moment.snapshot
+        snapshot = ctx.snapshot
         if self.spec.id == "contexts":
             return True
         return snapshot.engine is not None and (
             all(kind in snapshot.listed for kind in self.spec.needs)
-            or any(key.kind is Kind.SERVICE and key.id in snapshot.tasks_of for key in self.place.scope)
+            or any(key.kind is Kind.SERVICE and key.id in snapshot.tasks_of for key in self.location.scope)
         )
 
     def show_rules(self) -> None:
         """The title rules of list and detail."""
-        moment = self.moment
-        if moment is None:
+        ctx = self.ctx
+        if ctx is None:
             return
-        left = titles.path(moment.snapshot, self.place, self.spec.title)
-        left = (*left, *titles.filter_part(self.place.filter, self.edit))
-        old = titles.as_of(states.read_at(moment.snapshot, self.spec.id), moment.now)
-        right = () if self.table.notice else old if self.stale else self.counted(moment)
+        left = titles.path(ctx.snapshot, self.location, self.spec.title)
+        left = (*left, *titles.filter_part(self.location.filter, self.edit))
+        old = titles.as_of(states.read_at(ctx.snapshot, self.spec.id), ctx.now)
+        right = () if self.table.notice else old if self.stale else self.title_counts(ctx)
         on_detail = self.screen.focused is self.detail
         self.rule.show(left, right, active=not on_detail, warn=self.stale)
         title = self.shown.title if self.shown else ""
@@ -150,13 +150,13 @@ class ListPage(Page):
         """Rows that are shown, and all in scope, as the title counts them."""
         return self.table.shown, self.table.total
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         """The right end of the title: how many of how many, in which order."""
         table, (shown, total) = self.table, self.numbers
         return titles.counts(
             self.spec,
-            self.place,
-            moment,
+            self.location,
+            ctx,
             shown=shown,
             total=total,
             marked=len(table.marks),
@@ -178,51 +178,51 @@ class ListPage(Page):
 
     def show_detail(self) -> None:
         """The detail of the row under the cursor."""
-        moment, row = self.moment, self.table.cursor_row
+        ctx, row = self.ctx, self.table.cursor_row
         if row is None:
             # Else the detail of a row that is gone would come back with a larger screen.
             self.shown = self.shown_key = None
-            self.detail.show(self._nothing(), keep=False)
+            self.detail.show(self._empty_detail(), keep=False)
             return
-        if moment is None or self.spec.detail is None or not self.has_detail:
+        if ctx is None or self.spec.detail is None or not self.has_detail:
             return
         key = self.table.cursor_key
         cells = max(10, self.detail.text_width)
-        found = self.spec.detail(row, moment, cells)
-        if found.recreates and self.on_detail:  # only then, so that moving through a list asks the engine nothing
-            found = self.spec.detail(row, self._command.supply(self.ui, moment, found.recreates), cells)
+        content = self.spec.detail(row, ctx, cells)
+        if content.recreates and self.on_detail:  # only then, so that moving through a list asks the engine nothing
+            content = self.spec.detail(row, self._command.supply(self.ui, ctx, content.recreates), cells)
         small = self.shape.detail_height and self.ui.detail_size == "normal"
-        lines = found.compact if small and found.compact else found.lines
+        lines = content.compact if small and content.compact else content.lines
         # Before it has its place, the lines would be seen for a moment at a width of ten cells.
         self.detail.show(lines if self.detail.text_width else (), keep=key == self.shown_key, stale=self.stale)
-        self.shown, self.shown_key = found, key
+        self.shown, self.shown_key = content, key
 
-    def _nothing(self) -> tuple[Line, ...]:
+    def _empty_detail(self) -> tuple[Line, ...]:
         """Why there is no detail, where the list is hidden by it or narrowed to nothing."""
         if not self.has_detail or not self.table.total:
             return ()
         if self.table.keys:
-            return (BLANK, ((f"{self.table.no_row}.", "muted"),))
-        what = f"Nothing matches /{self.place.filter}." if self.place.filter else "No problems here."
+            return (BLANK, ((f"{self.table.no_row_reason}.", "muted"),))
+        what = f"Nothing matches /{self.location.filter}." if self.location.filter else "No problems here."
         return (BLANK, ((what, "muted"),))
 
     # The events
 
     def show_events(self) -> None:
         """The newest events, newest first."""
-        moment = self.moment
-        if moment is None or not self.has_events:
+        ctx = self.ctx
+        if ctx is None or not self.has_events:
             return
         screen = self.ui
         rows = self.strip.size.height or self.shape.events
         width = max(10, self.strip.text_width)
-        told = newest(screen.cluster.events, rows)
-        self.strip.show([event_line(event, moment, width) for event in told], stale=self.cut_off)
+        latest = newest(screen.cluster.events, rows)
+        self.strip.show([event_line(event, ctx, width) for event in latest], stale=self.disconnected)
         right = titles.keys((screen.keymap.key("view.events"), "opens"))
-        if self.cut_off:
-            right = titles.stream_ended(moment)
+        if self.disconnected:
+            right = titles.stream_ended(ctx)
         elif rows > 1:
-            note = asked_note(moment, Place("events")) if moment.snapshot.links else ""
+            note = coverage_note(ctx, Location("events")) if ctx.snapshot.links else ""
             live = f"live, {note.removeprefix('on ')}" if note else "live"
             right = ((live, "muted"), ("   ", "line"), *right)
         self.events_rule.show(titles.events(rows), right, active=False)
@@ -236,41 +236,41 @@ class ListPage(Page):
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
-        spec = self.table_for(place)
-        same = self.moment is not None and spec is self.spec and place.scope == self.place.scope
-        self.place, self.moment, self.edit = place, moment, None
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        spec = self.table_for(location)
+        same = self.ctx is not None and spec is self.spec and location.scope == self.location.scope
+        self.location, self.ctx, self.edit = location, ctx, None
         if not same:
             self.spec = spec
             self.shown = self.shown_key = None
-            self.table.show(spec, place, moment)
-            self.divide()
+            self.table.show(spec, location, ctx)
+            self.relayout()
         else:
-            self.table.update(moment)
-            if self.table.sort != (place.sort, place.reverse):
-                self.table.sort_by(place.sort, place.reverse)
-            if place.cursor is not None and place.cursor != self.table.left_key:
-                self.table.move_to(place.cursor)
-        self.table.faults_only(place.faults)
-        self._narrow(place.filter)
+            self.table.update(ctx)
+            if self.table.sort != (location.sort, location.reverse):
+                self.table.sort_by(location.sort, location.reverse)
+            if location.cursor is not None and location.cursor != self.table.left_key:
+                self.table.move_to(location.cursor)
+        self.table.faults_only(location.faults)
+        self._apply_list_filter(location.filter)
         self.show_all()
 
     def frame(self, frame: Frame) -> None:
         changes = frame.changes
-        if (changes is None or changes.links) and self.table_for(self.place) is not self.spec:
+        if (changes is None or changes.links) and self.table_for(self.location) is not self.spec:
             # The engine joined a swarm or left it: stacks and compose projects are two lists.
-            self.open(self.place, frame.moment)
+            self.open(self.location, frame.ctx)
             self.ui.watch_soon()
             return
-        self.moment = frame.moment
+        self.ctx = frame.ctx
         if changes is None or changes.links or changes.kinds:
             self.show_state()
         log = self.spec.id == "events" and changes is not None and changes.events
         rows = changes is None or changes.keys or changes.kinds or changes.links or log
         if rows:
-            self.table.update(frame.moment, changes)
+            self.table.update(frame.ctx, changes)
         if changes is not None and changes.load:
-            self.table.measure(frame.moment, self._filter is not None and bool(self._filter.figures))
+            self.table.update_metrics(frame.ctx, self._filter is not None and bool(self._filter.metrics))
         if changes is None or rows or changes.load:
             self.show_detail()
         if rows:
@@ -281,33 +281,33 @@ class ListPage(Page):
 
     def _read_once(self) -> None:
         """Requests tasks that were not listed yet, where addresses are counted."""
-        if self.spec.id in COUNTING and self.moment is not None:
-            wanted = unread(self.moment.snapshot)
-            if wanted != self._unread:
-                self._unread = wanted
+        if self.spec.id in ADDRESS_COUNT_VIEWS and self.ctx is not None:
+            missing = services_without_tasks_read(self.ctx.snapshot)
+            if missing != self._unread:
+                self._unread = missing
                 self.ui.watch_soon()
 
     def tick(self, now: float) -> bool:
-        if self.moment is None or not self.spec.live:
+        if self.ctx is None or not self.spec.live:
             return False
         before, lines = self.table.rows_rendered, self.detail.lines
-        self.moment = replace(self.moment, now=now)
+        self.ctx = replace(self.ctx, now=now)
         self.table.tick(now)
         self.show_detail()
         return self.table.rows_rendered != before or self.detail.lines != lines
 
     def adapt(self, shape: Layout) -> None:
         super().adapt(shape)
-        self.divide()
+        self.relayout()
         if shape.only_detail and self.has_detail:
             self.detail.focus()
         elif self.on_detail and not self.has_detail:
             self.table.focus()
         self.call_after_refresh(self.show_all)
 
-    def table_for(self, place: Place) -> TableSpec[Any]:
+    def table_for(self, location: Location) -> TableSpec[Any]:
         """The list of a place; a page that shows one list only has its own."""
-        return self.ui.table_of(place) if self.page_id == "list" else self.spec
+        return self.ui.table_of(location) if self.page_id == "list" else self.spec
 
     # Asked by the screen
 
@@ -321,9 +321,9 @@ class ListPage(Page):
         return "detail" if self.on_detail else "list"
 
     @property
-    def left(self) -> Place:
+    def current_location(self) -> Location:
         sort, reverse = self.table.sort
-        return replace(self.place, cursor=self.table.left_key, sort=sort, reverse=reverse)
+        return replace(self.location, cursor=self.table.left_key, sort=sort, reverse=reverse)
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -332,21 +332,21 @@ class ListPage(Page):
         if subject is None:
             return self.table.targets
         rows = [self.table.row_of(key) for key in self.table.targets]
-        found = [subject(row) for row in rows if row is not None]
-        return tuple(dict.fromkeys(key for key in found if key is not None))
+        subjects = [subject(row) for row in rows if row is not None]
+        return tuple(dict.fromkeys(key for key in subjects if key is not None))
 
     @property
-    def among(self) -> Sequence[Key]:
+    def candidates(self) -> Sequence[Key]:
         return self.table.targets if self.table.marks else self.table.keys
 
     @property
-    def nothing(self) -> str:
+    def no_target_reason(self) -> str:
         if self.table.marks:
-            return f"{self.table.nothing}; {self.ui.keymap.key('mark.clear')} unmarks it"
-        return self.table.nothing
+            return f"{self.table.no_targets_reason}; {self.ui.keymap.key('mark.clear')} unmarks it"
+        return self.table.no_targets_reason
 
     @property
-    def left_out(self) -> str:
+    def skipped_note(self) -> str:
         """Marked rows that a filter hides stay as they are."""
         count = self.table.hidden_marks
         rows = "1 more row is marked, and hidden" if count == 1 else f"{count} more rows are marked, and hidden"
@@ -361,9 +361,9 @@ class ListPage(Page):
 
     @property
     def interest(self) -> Interest:
-        snapshot = self.moment.snapshot if self.moment else None
+        snapshot = self.ctx.snapshot if self.ctx else None
         near = (*self._near(), *self.table.marks)
-        return interest_of(self.spec, self.place, near, self.table.cursor_key, snapshot)
+        return interest_of(self.spec, self.location, near, self.table.cursor_key, snapshot)
 
     def _near(self) -> Sequence[Key]:
         """Rows that are on screen or soon may be: a screen above and below the cursor."""
@@ -377,25 +377,25 @@ class ListPage(Page):
         return True
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        self.place = replace(self.place, filter=text)
+        self.location = replace(self.location, filter=text)
         self.edit = edit
-        error = self._narrow(text)
+        error = self._apply_list_filter(text)
         self.show_rules()
         if error and edit is None and (self.table.keys or self.shape.only_detail):
             # A list that is empty says it itself.
-            self.ui.say(error, bad=True)
+            self.ui.show_message(error, bad=True)
 
-    def _narrow(self, text: str) -> str:
+    def _apply_list_filter(self, text: str) -> str:
         """Filters the list; returns what is wrong with the text."""
         before, self._filter = self._filter, compile_filter(text, self.spec)
-        found = self._filter
+        compiled = self._filter
         self.table.filter_by(
-            found.predicate if found else None,
+            compiled.predicate if compiled else None,
             text,
-            lambda rows, moment: found.error or values_here(text, self.spec, rows, moment),
-            within=found.within(before),
+            lambda rows, ctx: compiled.error or available_values(text, self.spec, rows, ctx),
+            within=compiled.within(before),
         )
-        return found.error
+        return compiled.error
 
     def focus_pane(self) -> None:
         (self.detail if self.shape.only_detail and self.has_detail else self.table).focus()
@@ -426,7 +426,7 @@ class ListPage(Page):
         targets = self.table.targets
         if len(targets) == 1:
             return self.table.row_of(targets[0])
-        self.ui.hint(f"only one at a time; {len(targets)} are marked" if targets else self.nothing)
+        self.ui.hint(f"only one at a time; {len(targets)} are marked" if targets else self.no_target_reason)
         return None
 
     def _activate(self) -> None:
@@ -435,14 +435,14 @@ class ListPage(Page):
             self.ui.call("context", row.name)
 
     def _copy_command(self) -> None:
-        row, moment, describe = self.table.cursor_row, self.moment, self.spec.detail
-        detail = describe(row, moment, self.size.width) if describe and row is not None and moment else Detail("", ())
+        row, ctx, describe = self.table.cursor_row, self.ctx, self.spec.detail
+        detail = describe(row, ctx, self.size.width) if describe and row is not None and ctx else Detail("", ())
         if detail.recreates:
             copy_command(self.ui, detail.recreates, secrets=False)
         elif detail.command:
             self.ui.copy(detail.command, "the docker command")
         else:
-            self.ui.say("There is no docker command for this.", bad=True)
+            self.ui.show_message("There is no docker command for this.", bad=True)
 
     def _copy_with_secrets(self) -> None:
         if self.one_row() is not None:
@@ -451,9 +451,9 @@ class ListPage(Page):
     def _save(self, arguments: Sequence[str]) -> None:
         from tui.frame.saving import save_list
 
-        if self.moment is not None:
-            said, bad = save_list(self.table, self.moment, arguments)
-            self.ui.say(said, bad=bad)
+        if self.ctx is not None:
+            message, bad = save_list(self.table, self.ctx, arguments)
+            self.ui.show_message(message, bad=bad)
 
     # Messages of its widgets
 
@@ -462,9 +462,9 @@ class ListPage(Page):
         message.stop()
         if not self._following:
             self._following = True
-            self.set_timer(FOLLOW, self._followed)
+            self.set_timer(FOLLOW_DELAY, self._on_cursor_settled)
 
-    def _followed(self) -> None:
+    def _on_cursor_settled(self) -> None:
         self._following = False
         if self.table.cursor_key != self.shown_key:
             self.show_detail()
@@ -478,7 +478,7 @@ class ListPage(Page):
 
     def on_resource_table_sorted(self, message: ResourceTable.Sorted) -> None:
         message.stop()
-        self.place = replace(self.place, sort=message.column, reverse=message.reverse)
+        self.location = replace(self.location, sort=message.column, reverse=message.reverse)
         self.show_rules()
 
     def on_resource_table_counted(self, message: ResourceTable.Counted) -> None:
@@ -503,12 +503,12 @@ class ListPage(Page):
     def on_event_strip_clicked(self, message: EventStrip.Clicked) -> None:
         """An event in the strip opens the events."""
         message.stop()
-        self.ui.go(Place("events"))
+        self.ui.go(Location("events"))
 
     def on_title_rule_clicked(self, message: TitleRule.Clicked) -> None:
         """A click on a title gives its pane the keys; on that of the events opens them."""
         message.stop()
         if message.rule is self.events_rule:
-            self.ui.go(Place("events"))
+            self.ui.go(Location("events"))
         else:
             (self.detail if message.rule is self.detail_rule else self.table).focus()

@@ -15,18 +15,18 @@ from backends.model import Key, Kind
 from backends.state.wording import listing
 from tui.actions.objects import name_of
 from tui.bridge import Frame
-from tui.details.machines.reach import is_silent
+from tui.details.machines.reach import is_stale
 from tui.frame.line_edit import LineEdit
+from tui.locations import Location
 from tui.logs.ansi import strip
 from tui.logs.buffer import LogBuffer
 from tui.logs.feed import LogFeed
 from tui.logs.outages import Outages
-from tui.logs.render import LogLook, column, labels, saved, stamp
-from tui.logs.sources import followed, replica, replicas, services_of
+from tui.logs.render import LogDisplayOptions, column, format_for_file, labels, stamp
+from tui.logs.sources import log_keys, replica, replicas, services_of
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.screens.pages.text import TextPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import number, plural
 from tui.text.bar import BarItem
 from tui.text.span import Line
@@ -34,9 +34,9 @@ from tui.widgets.bar import Bar
 from tui.widgets.log import LogView
 
 #: Seconds between two paintings of a log that never stops.
-PAINT = 0.1
+REPAINT_INTERVAL = 0.1
 #: Seconds that typing rests before a long log is looked through.
-TYPED = 0.12
+SEARCH_DEBOUNCE = 0.12
 #: Beginnings that ``T`` goes through, those of k9s: (words, seconds back, lines back).
 SINCE: tuple[tuple[str, float | None, int | None], ...] = (
     ("last 1,000 lines", None, 1000),
@@ -56,13 +56,13 @@ class LogsPage(TextPage):
     TITLE = "Logs"
     view: LogView
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, LogView(id="log"))
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, LogView(id="log"))
         self.status = Bar(base="on_bg", id="status")
         self._feeds: dict[Key, LogFeed] = {}
         self._outages: Outages | None = None
         self._due = False
-        self._typed: Timer | None = None
+        self._search_timer: Timer | None = None
         self._times, self._wrap, self._raw = True, True, False
 
     def compose(self) -> ComposeResult:
@@ -76,15 +76,19 @@ class LogsPage(TextPage):
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
+    def open(self, location: Location, ctx: RenderContext) -> None:
         """Starts another log, or continues the same one; shows of it what the place says."""
-        here = self.place
-        other = (place.scope, place.also, place.since) != (here.scope, here.also, here.since) or not self._feeds
-        self.place, self._moment = place, moment
-        if other:
-            self._begin()
-        self.set_filter(place.filter)
-        if place.only_hits:
+        previous = self.location
+        changed = (location.scope, location.also, location.since) != (
+            previous.scope,
+            previous.also,
+            previous.since,
+        ) or not self._feeds
+        self.location, self._ctx = location, ctx
+        if changed:
+            self._restart()
+        self.set_filter(location.filter)
+        if location.only_hits:
             self.buffer.show(only_hits=True)
             self._paint()
 
@@ -97,7 +101,7 @@ class LogsPage(TextPage):
         self.close()
 
     def frame(self, frame: Frame) -> None:
-        self._moment = frame.moment
+        self._ctx = frame.ctx
         if frame.changes is None or frame.changes.kinds & {Kind.TASK, Kind.SERVICE, Kind.NODE, Kind.CONTAINER}:
             self._follow()
             self._paint_soon()
@@ -110,13 +114,13 @@ class LogsPage(TextPage):
 
     @property
     def _since(self) -> tuple[str, float | None, int | None]:
-        return self.place.since or SINCE[0]
+        return self.location.since or SINCE[0]
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        return (*self.place.scope[-1:], *self.place.also)
+        return (*self.location.scope[-1:], *self.location.also)
 
-    def _begin(self) -> None:
+    def _restart(self) -> None:
         self.close()
         self.view.show(LogBuffer())
         self._outages = Outages(self.ui.cluster, self.buffer)
@@ -126,12 +130,12 @@ class LogsPage(TextPage):
     def _follow(self) -> None:
         """Begins the logs that are not followed yet: a stack may get another service."""
         snapshot = self.ui.cluster.snapshot
-        found = followed(snapshot, self.targets)
+        sources = log_keys(snapshot, self.targets)
         _, back, lines = self._since
         since = None if back is None else self.ui.session.clock() - back
-        for key in found:
+        for key in sources:
             if key not in self._feeds:
-                name = name_of(snapshot, key) if found != self.targets[:1] else ""
+                name = name_of(snapshot, key) if sources != self.targets[:1] else ""
                 options = LogOptions(follow=True, tail=lines, since=since)
                 feed = LogFeed(
                     self.ui.cluster, key, options, self.buffer, self._paint_soon, name=name, outages=self._outages
@@ -142,24 +146,24 @@ class LogsPage(TextPage):
     def _paint_soon(self) -> None:
         if not self._due and self.is_mounted:
             self._due = True
-            self.set_timer(PAINT, self._paint)
+            self.set_timer(REPAINT_INTERVAL, self._paint)
 
     def _paint(self) -> None:
         self._due = False
-        moment = self._moment
-        if moment is None or not self.targets or not self.is_mounted:
+        ctx = self._ctx
+        if ctx is None or not self.targets or not self.is_mounted:
             return
         narrow = self.size.width < 120
         several = len(self._feeds) != 1 or self.targets[0].kind not in (Kind.TASK, Kind.CONTAINER)
-        found = labels(moment.snapshot, self.buffer.sources, narrow) if several else {}
+        source_labels = labels(ctx.snapshot, self.buffer.sources, narrow) if several else {}
         self._hide()
-        self.view.look = LogLook(
+        self.view.look = LogDisplayOptions(
             times=self._times,
             wrap=self._wrap,
-            sources=found,
-            source_width=column(found),
+            sources=source_labels,
+            source_width=column(source_labels),
             narrow=narrow,
-            ascii=moment.ascii,
+            ascii=ctx.ascii,
             raw=self._raw,
         )
         self.view.update()
@@ -169,8 +173,8 @@ class LogsPage(TextPage):
     # Asked by the screen
 
     @property
-    def left(self) -> Place:
-        return replace(self.place, only_hits=self.buffer.only_hits)
+    def current_location(self) -> Location:
+        return replace(self.location, only_hits=self.buffer.only_hits)
 
     @property
     def pane(self) -> str:
@@ -178,18 +182,18 @@ class LogsPage(TextPage):
 
     @property
     def interest(self) -> Interest:
-        return Interest(services=services_of(self.ui.cluster.snapshot, (*self.place.scope, *self.place.also)))
+        return Interest(services=services_of(self.ui.cluster.snapshot, (*self.location.scope, *self.location.also)))
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         """Searches when typing rests, and goes to a hit once it was entered."""
         entered = self._edit is not None and edit is None
-        if self._typed is not None:
-            self._typed.stop()
+        if self._search_timer is not None:
+            self._search_timer.stop()
         self.view.typing = edit is not None
         if edit is not None:
-            self.place, self._edit = replace(self.place, filter=text), edit
+            self.location, self._edit = replace(self.location, filter=text), edit
             self._show_rule()
-            self._typed = self.set_timer(TYPED, partial(super().set_filter, text, edit))
+            self._search_timer = self.set_timer(SEARCH_DEBOUNCE, partial(super().set_filter, text, edit))
             return
         super().set_filter(text)
         if entered and text and not self.view.current:
@@ -232,7 +236,7 @@ class LogsPage(TextPage):
             self.ui.hint("Search with / first; then F shows only hits.")
             return
         self.buffer.show(only_hits=not self.buffer.only_hits)
-        self.ui.past.amend(self.left)
+        self.ui.nav.amend(self.current_location)
 
     def _set_since(self, arguments: Sequence[str]) -> None:
         if not arguments:
@@ -241,18 +245,18 @@ class LogsPage(TextPage):
         elif arguments[0] == "all":
             since = SINCE[-1]
         else:
-            word = arguments[0].lower()
-            value, unit = word[:-1], word[-1:]
+            text = arguments[0].lower()
+            value, unit = text[:-1], text[-1:]
             if unit not in _UNITS or not value.isdigit() or not int(value):
-                self.ui.say(f"Invalid duration {arguments[0]}: use 90s, 5m, 2h, 1d or all.", bad=True)
+                self.ui.show_message(f"Invalid duration {arguments[0]}: use 90s, 5m, 2h, 1d or all.", bad=True)
                 return
             since = (f"since {value} {unit if unit != 'm' else 'min'}", float(int(value) * _UNITS[unit]), None)
-        self.place = replace(self.place, since=since)
-        self.ui.past.amend(self.left)
+        self.location = replace(self.location, since=since)
+        self.ui.nav.amend(self.current_location)
         only_hits = self.buffer.only_hits
-        self._begin()
-        if self.place.filter:
-            self.view.search(self.place.filter)
+        self._restart()
+        if self.location.filter:
+            self.view.search(self.location.filter)
             self.buffer.show(only_hits=only_hits)
 
     @property
@@ -261,21 +265,23 @@ class LogsPage(TextPage):
         return replicas(self.ui.cluster.snapshot, self._feeds, self.buffer.sources)
 
     @property
-    def chosen(self) -> frozenset[str]:
+    def selected_replicas(self) -> frozenset[str]:
         """Names of the replicas that are shown; empty for all."""
-        return self.place.replicas
+        return self.location.replicas
 
-    def choose(self, names: frozenset[str]) -> None:
+    def select_replicas(self, names: frozenset[str]) -> None:
         """Shows the lines of some replicas only, or of all."""
-        self.place = replace(self.place, replicas=names)
-        self.ui.past.amend(self.left)
+        self.location = replace(self.location, replicas=names)
+        self.ui.nav.amend(self.current_location)
         self._paint()
 
     def _hide(self) -> None:
         """Hides what is not chosen; a new task of a chosen replica is shown."""
         snapshot, hidden = self.ui.cluster.snapshot, frozenset[str]()
-        if self.chosen:
-            hidden = frozenset(one for one in self.buffer.sources if replica(snapshot, one) not in self.chosen)
+        if self.selected_replicas:
+            hidden = frozenset(
+                one for one in self.buffer.sources if replica(snapshot, one) not in self.selected_replicas
+            )
         if hidden != self.buffer.hidden:
             self.buffer.show(hidden=hidden)
 
@@ -285,44 +291,48 @@ class LogsPage(TextPage):
         if len(order) < 3:
             self.ui.hint("There is only one source.")
             return
-        now = next(iter(self.chosen)) if len(self.chosen) == 1 else ""
-        following = order[(order.index(now) + 1) % len(order)] if now in order else ""
-        self.choose(frozenset({following} if following else ()))
+        current = next(iter(self.selected_replicas)) if len(self.selected_replicas) == 1 else ""
+        following = order[(order.index(current) + 1) % len(order)] if current in order else ""
+        self.select_replicas(frozenset({following} if following else ()))
 
     def _choose_sources(self) -> None:
-        from tui.screens.log_sources import LogSources
+        from tui.screens.log_sources import LogSourcesDialog
 
-        self.ui.box.open(LogSources(self.ui, self))
+        self.ui.dialog.open(LogSourcesDialog(self.ui, self))
 
     def text(self) -> str:
-        return "".join(saved(line, self.view.look) + "\n" for line in self.buffer.lines())
+        return "".join(format_for_file(line, self.view.look) + "\n" for line in self.buffer.lines())
 
-    def copied(self) -> str:
+    def clipboard_text(self) -> str:
         """The newest lines, as many as the view has rows."""
         return "\n".join(strip(line.text) for line in self.buffer.lines()[-max(self.view.size.height, 1) :])
 
-    def file_name(self, moment: Moment) -> str:
-        more = f"-and-{len(self.place.also)}-more" if self.place.also else ""
-        return f"{name_of(moment.snapshot, self.place.scope[-1])}{more}.log"
+    def file_name(self, ctx: RenderContext) -> str:
+        more = f"-and-{len(self.location.also)}-more" if self.location.also else ""
+        return f"{name_of(ctx.snapshot, self.location.scope[-1])}{more}.log"
 
     # Words
 
-    def counted(self, moment: Moment) -> Line:
-        words = [self.hits, "only hits" if self.buffer.only_hits else "", self.buffer.search.problem]
-        shown = next(iter(self.chosen)) if len(self.chosen) == 1 else f"{len(self.chosen)} replicas"
-        words += [f"only {shown}" if self.chosen else "", self._since[0]]
-        return (("   ".join(filter(None, words)), ""),)
+    def title_counts(self, ctx: RenderContext) -> Line:
+        parts = [self.hits, "only hits" if self.buffer.only_hits else "", self.buffer.search.problem]
+        shown = (
+            next(iter(self.selected_replicas))
+            if len(self.selected_replicas) == 1
+            else f"{len(self.selected_replicas)} replicas"
+        )
+        parts += [f"only {shown}" if self.selected_replicas else "", self._since[0]]
+        return (("   ".join(filter(None, parts)), ""),)
 
     def _show_status(self) -> None:
-        feeds, moment = self._feeds.values(), self._moment
-        if not feeds or moment is None or self._outages is None:
+        feeds, ctx = self._feeds.values(), self._ctx
+        if not feeds or ctx is None or self._outages is None:
             return
-        over = (
+        end_reason = (
             "" if not all(feed.over for feed in feeds) else next(iter(feeds)).over if len(feeds) == 1 else "all ended"
         )
-        containers = filter(None, map(moment.snapshot.containers.get, (key.id for key in self._feeds)))
-        silent = {one.node_id for one in containers if is_silent(one.node_id, moment)}
-        names = listing(sorted(map(moment.snapshot.node_name, silent | self._outages.missing.keys())))
+        containers = filter(None, map(ctx.snapshot.containers.get, (key.id for key in self._feeds)))
+        unresponsive = {one.node_id for one in containers if is_stale(one.node_id, ctx)}
+        names = listing(sorted(map(ctx.snapshot.node_name, unresponsive | self._outages.missing.keys())))
         if any(feed.lost for feed in feeds):
             state: Line = ((f"{sym('changing')} connection lost, retrying", "chg"),)
         elif any(feed.waiting for feed in feeds):
@@ -332,8 +342,8 @@ class LogsPage(TextPage):
         elif self._since[1] and not self.buffer.received:
             key = self.ui.keymap.key("logs.since") or ":since"
             state = ((f"nothing {self._since[0]}", ""), (f"   {key} goes further back", "muted"))
-        elif over:
-            state = ((f"{sym('ended')} {over}", "muted"),)
+        elif end_reason:
+            state = ((f"{sym('ended')} {end_reason}", "muted"),)
         elif self.view.follow and names:
             state = ((f"{sym('look')} following without {names}", "warn"),)
         elif self.view.follow:
@@ -342,17 +352,17 @@ class LogsPage(TextPage):
             state = ((f"{sym('look')} stopped", "warn"), ("   s or G follows", "muted"))
         rate = f"{plural(round(sum(feed.rate() for feed in feeds)), 'line')}/s"
         # In 80 columns it would not fit beside the key and the oldest time.
-        words = [] if over or (not self.view.follow and self.size.width < 100) else [rate]
+        parts = [] if end_reason or (not self.view.follow and self.size.width < 100) else [rate]
         # The buffer keeps marks as well.
-        words.append(f"{plural(min(self.buffer.kept, self.buffer.received), 'line')} kept")
+        parts.append(f"{plural(min(self.buffer.stored, self.buffer.received), 'line')} kept")
         if self.buffer.dropped:
-            words[-1] = f"last {words[-1]}"
+            parts[-1] = f"last {parts[-1]}"
         oldest = self.buffer[0] if len(self.buffer) else None
         if isinstance(oldest, LogLine) and oldest.time is not None:
-            words.append(f"since {stamp(oldest.time, LogLook(narrow=True))}")
+            parts.append(f"since {stamp(oldest.time, LogDisplayOptions(narrow=True))}")
         if self.buffer.skipped:
-            words.append(f"{number(self.buffer.skipped)} skipped")
-        self.status.show([BarItem((("  ", ""), *state)), BarItem((("   " + "   ".join(words), "muted"),))])
+            parts.append(f"{number(self.buffer.skipped)} skipped")
+        self.status.show([BarItem((("  ", ""), *state)), BarItem((("   " + "   ".join(parts), "muted"),))])
 
     def on_log_view_followed(self, message: LogView.Followed) -> None:
         """Following began or ended by scrolling."""

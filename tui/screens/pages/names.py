@@ -13,55 +13,55 @@ from backends.api import Interest
 from backends.model import Kind
 from backends.state.wording import plural
 from tui.bridge import Frame
-from tui.places import Place
-from tui.screens.entering import enter
+from tui.locations import Location
+from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
 from tui.tables.names import names_table
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
-    from backends.names.ask import Names
+    from backends.names.lookup import DnsReport
 
 #: Seconds for which the cursor rests on a name before packets are sent to its targets.
-_REST = 0.3
+_PROBE_DELAY = 0.3
 #: Seconds between two questions that it asks by itself.
-_PACE = 10.0
+_REFRESH_INTERVAL = 10.0
 #: What names mean.
-_MEANT = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK})
+_DNS_KINDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 class NamesPage(ListPage):
     """Its place's last step is the service, task or container. Nodes are asked when it is opened, and by ``r``."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, names_table(lambda: self._names), "names")
-        self.behind = LinesView(id="behind", margin=2)
-        self.behind.can_focus = False
-        self.behind_rule = TitleRule(id="behind-rule")
-        self._names: Names | None = None
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, names_table(lambda: self._names), "names")
+        self.targets_view = LinesView(id="behind", margin=2)
+        self.targets_view.can_focus = False
+        self.targets_rule = TitleRule(id="behind-rule")
+        self._names: DnsReport | None = None
         self._pinged: dict[str, dict[tuple[str, str], str]] = {}
         """Results by name, and those that are no older than the names."""
         self._tried: set[str] = set()
-        self._question: asyncio.Task[None] | None = None
-        self._asked = 0
+        self._lookup_task: asyncio.Task[None] | None = None
+        self._lookup_number = 0
         """Number of the newest question: answers to older ones are dropped."""
         self._due = 0.0
         """When it may ask by itself again."""
-        self._old = False
+        self._outdated = False
         """Whether services, tasks or networks have changed since."""
         self._acts |= {
-            "names-ask": self._ask_again,
-            "names-copy": self._copy_mend,
+            "names-ask": self._start_lookup,
+            "names-copy": self._copy_fix,
             "names-trace": self._trace,
         }
 
     def compose(self) -> ComposeResult:
         yield from super().compose()
-        yield self.behind_rule
-        yield self.behind
+        yield self.targets_rule
+        yield self.targets_view
 
     @property
     def has_events(self) -> bool:
@@ -80,118 +80,122 @@ class NamesPage(ListPage):
 
     @property
     def interest(self) -> Interest:
-        found = super().interest
-        return replace(found, kinds=found.kinds | {Kind.TASK})
+        base = super().interest
+        return replace(base, kinds=base.kinds | {Kind.TASK})
 
     # Asking
 
-    def open(self, place: Place, moment: Moment) -> None:
-        if place.scope != self.place.scope:
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        if location.scope != self.location.scope:
             self._names = None
-        super().open(place, moment)
+        super().open(location, ctx)
         if self._names is None:
-            self._old, self._due = True, 0.0
-            self._ask_if_old()
+            self._outdated, self._due = True, 0.0
+            self._lookup_if_outdated()
 
-    def is_listed(self, moment: Moment) -> bool:
+    def is_listed(self, ctx: RenderContext) -> bool:
         return self._names is not None
 
     def frame(self, frame: Frame) -> None:
-        self._old |= frame.changes is not None and bool(frame.changes.kinds & _MEANT)
+        self._outdated |= frame.changes is not None and bool(frame.changes.kinds & _DNS_KINDS)
         super().frame(frame)
-        self._ask_if_old()
+        self._lookup_if_outdated()
 
     def tick(self, now: float) -> bool:
-        self._ask_if_old()
+        self._lookup_if_outdated()
         return super().tick(now)
 
-    def _ask_if_old(self) -> None:
+    def _lookup_if_outdated(self) -> None:
         """Asks once all that names mean is listed, and again some time after it has changed."""
         snapshot = self.ui.cluster.snapshot
-        listed = (_MEANT if snapshot.is_manager else {Kind.NETWORK}) <= snapshot.listed.keys()
-        idle = self._question is None or self._question.done()
-        if self._old and listed and idle and self.ui.session.clock() >= self._due:
-            self._ask_again()
+        listed = (_DNS_KINDS if snapshot.is_manager else {Kind.NETWORK}) <= snapshot.listed.keys()
+        idle = self._lookup_task is None or self._lookup_task.done()
+        if self._outdated and listed and idle and self.ui.session.clock() >= self._due:
+            self._start_lookup()
 
-    def _ask_again(self) -> None:
-        self._asked, self._old, self._due = self._asked + 1, False, self.ui.session.clock() + _PACE
-        self._question = self.ui.begin(self._ask(self._asked), "names")
+    def _start_lookup(self) -> None:
+        self._lookup_number, self._outdated, self._due = (
+            self._lookup_number + 1,
+            False,
+            self.ui.session.clock() + _REFRESH_INTERVAL,
+        )
+        self._lookup_task = self.ui.start_task(self._lookup(self._lookup_number), "names")
 
-    async def _ask(self, number: int) -> None:
-        from backends.names.ask import ask, nodes_of
-        from backends.names.compare import State
+    async def _lookup(self, number: int) -> None:
+        from backends.names.compare import NameState
+        from backends.names.lookup import nodes_of, resolve_all
 
-        key, cluster = self.place.scope[-1], self.ui.cluster
-        if not await enter(self.ui, nodes_of(cluster.snapshot, key)):
+        key, cluster = self.location.scope[-1], self.ui.cluster
+        if not await prepare_node_access(self.ui, nodes_of(cluster.snapshot, key)):
             self.ui.back()
             return
-        found = await ask(cluster, key)
-        if number == self._asked and self.is_mounted and self.moment is not None:
-            self._names, self._tried = found, set()
+        result = await resolve_all(cluster, key)
+        if number == self._lookup_number and self.is_mounted and self.ctx is not None:
+            self._names, self._tried = result, set()
             # No event tells that what was changing has settled.
-            self._old |= any(row.state is State.CHANGING for row in found.rows)
-            self.table.update(self.moment)
+            self._outdated |= any(row.state is NameState.CHANGING for row in result.rows)
+            self.table.update(self.ctx)
             self.show_all()
 
-    async def _reach(self, name: str) -> None:
+    async def _probe(self, name: str) -> None:
         """Sends packets to the targets of the name under the cursor."""
-        from backends.names.behind import behind, reach
+        from backends.names.targets import backend_sets, ping_backends
 
         row, names = self.table.cursor_row, self._names
         if row is None or names is None or row.known.name != name or name in self._tried:
             return
         self._tried.add(name)
-        found = await reach(self.ui.cluster, tuple(behind(row, names.view)))
+        results = await ping_backends(self.ui.cluster, tuple(backend_sets(row, names.view)))
         if names is self._names:
-            self._pinged[name] = found
+            self._pinged[name] = results
             self.show_detail()
 
     def _trace(self) -> None:
         row = self.one_row()
         if row is not None:
             port = f":{row.known.host.port}" if row.known.host is not None and row.known.host.port else ""
-            self.ui.go(Place("trace", self.place.scope, argument=f"{row.known.name}{port}"))
+            self.ui.go(Location("trace", self.location.scope, argument=f"{row.known.name}{port}"))
 
-    def _copy_mend(self) -> None:
+    def _copy_fix(self) -> None:
         row = self.one_row()
         if row is not None:
-            mend = row.fault.mend if row.fault is not None else ""
-            self.ui.copy(mend or row.known.name, "the mend" if mend else row.known.name)
+            fix = row.fault.fix if row.fault is not None else ""
+            self.ui.copy(fix or row.known.name, "the mend" if fix else row.known.name)
 
     # Drawing
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         names = self._names
         if names is None:
             return (("asking", "chg"),)
-        if names.spot is None or not names.rows:
+        if names.endpoint is None or not names.rows:
             return ()
         if names.problem:
             return (("not asked", "warn"),)
         count, faults = sum(len(row.answers) for row in names.rows), sum(row.fault is not None for row in names.rows)
-        more = f" asked by {names.spot.name} in {names.seconds:.1f} s" if self.shape.detail_width else ""
-        said = (f"{plural(count, 'name')}{more}, ", "muted")
-        return (said, (plural(faults, "fault") if faults else "no fault", "err" if faults else "ok"))
+        more = f" asked by {names.endpoint.name} in {names.seconds:.1f} s" if self.shape.detail_width else ""
+        summary = (f"{plural(count, 'name')}{more}, ", "muted")
+        return (summary, (plural(faults, "fault") if faults else "no fault", "err" if faults else "ok"))
 
     def show_detail(self) -> None:
         super().show_detail()
-        row, names, moment = self.table.cursor_row, self._names, self.moment
-        if row is None or names is None or moment is None:
-            self.behind.show(())
+        row, names, ctx = self.table.cursor_row, self._names, self.ctx
+        if row is None or names is None or ctx is None:
+            self.targets_view.show(())
             return
-        from backends.names.behind import behind
-        from tui.details.names import elsewhere, targets
+        from backends.names.targets import backend_sets
+        from tui.details.names import sibling_rows, targets
 
-        name, beside = row.known.name, bool(self.behind.size.height)
+        name, beside = row.known.name, bool(self.targets_view.size.height)
         if name not in self._tried:
-            self.set_timer(_REST, lambda: self.ui.begin(self._reach(name), "names"))
-        found = tuple(replace(one, pinged=self._pinged.get(name, {})) for one in behind(row, names.view))
-        view = self.behind if beside else self.detail
+            self.set_timer(_PROBE_DELAY, lambda: self.ui.start_task(self._probe(name), "names"))
+        backends = tuple(replace(one, pinged=self._pinged.get(name, {})) for one in backend_sets(row, names.view))
+        view = self.targets_view if beside else self.detail
         cells = max(20, view.text_width)
-        parts = (targets(found, names, moment, cells), elsewhere(names, moment, cells))
+        parts = (targets(backends, names, ctx, cells), sibling_rows(names, ctx, cells))
         lines = tuple(line for part in parts if part for line in (*part, BLANK))
         if beside:
-            self.behind.show(lines)
+            self.targets_view.show(lines)
         elif self.shown is not None:
             small = self.shape.detail_height and self.ui.detail_size == "normal"
             head = self.shown.compact if small else self.shown.lines
@@ -200,4 +204,4 @@ class NamesPage(ListPage):
     def show_rules(self) -> None:
         super().show_rules()
         title = "Its targets, and the same names elsewhere" if self.table.cursor_row is not None else ""
-        self.behind_rule.show(((title, ""),), (), active=False)
+        self.targets_rule.show(((title, ""),), (), active=False)

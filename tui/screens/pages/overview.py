@@ -8,35 +8,35 @@ from textual.app import ComposeResult
 from textual.geometry import Region
 
 from backends.model import LinkState
+from backends.state.evaluation import services_health
 from backends.state.findings import findings
-from backends.state.judged import services_health
 from tui.bridge import Frame
 from tui.details.findings import FINDINGS
 from tui.details.overview.overview import overview
 from tui.frame import states, titles
 from tui.frame.layout import overview_areas
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
 from tui.screens.panes import regions_of
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
-from tui.widgets.rows import lines_wanted
+from tui.widgets.rows import lines_needed
 
 #: Seconds after which faults of networks that are shown are looked at again.
-_AGAIN = 60.0
+_RECHECK_INTERVAL = 60.0
 
 
 class OverviewPage(ListPage):
     """A list like any other, but its detail is the whole swarm."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, FINDINGS, "overview")
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, FINDINGS, "overview")
         self.body = LinesView(id="body", margin=0)
         self._rows = 1
-        self._judged: object = None
-        self._found: object = None
-        self._examined = 0.0
+        self._health: object = None
+        self._findings: object = None
+        self._last_check = 0.0
         """When the networks were last examined from here."""
 
     def compose(self) -> ComposeResult:
@@ -57,65 +57,65 @@ class OverviewPage(ListPage):
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
         changes = frame.changes
-        found = findings(frame.moment.snapshot, frame.moment.snapshot.taken)
+        current = findings(frame.ctx.snapshot, frame.ctx.snapshot.taken)
         if changes is None or changes.keys or changes.kinds or changes.links:
             self._show_body()
-        elif found is not self._found:
-            self.table.update(frame.moment)
+        elif current is not self._findings:
+            self.table.update(frame.ctx)
             self._show_body()
-        self._found = found
+        self._findings = current
 
     def show_all(self) -> None:
         super().show_all()
         self._show_body()
 
-    def is_listed(self, moment: Moment) -> bool:
+    def is_listed(self, ctx: RenderContext) -> bool:
         """Without a leader the verdict stands where the swarm's objects would."""
-        return moment.snapshot.engine is not None
+        return ctx.snapshot.engine is not None
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         return titles.findings(self.table.shown, self.table.total)
 
     def tick(self, now: float) -> bool:
         """Ages below the findings."""
-        if self.moment is None:
+        if self.ctx is None:
             return False
-        if self.moment.snapshot.examined and now - self._examined > _AGAIN:
-            self._examined = now
-            self.ui.begin(self._examine(), "the examination")
+        if self.ctx.snapshot.examined and now - self._last_check > _RECHECK_INTERVAL:
+            self._last_check = now
+            self.ui.start_task(self._recheck(), "the examination")
         before = self.body.lines
-        self.moment = replace(self.moment, now=now)
-        health = services_health(self.moment.snapshot, now)
-        if health is not self._judged:
+        self.ctx = replace(self.ctx, now=now)
+        health = services_health(self.ctx.snapshot, now)
+        if health is not self._health:
             # Time alone changed how a service is: row 0 says so, and so does the list.
-            self._judged = health
-            self.table.update(self.moment)
+            self._health = health
+            self.table.update(self.ctx)
         self._show_body()
         return self.body.lines != before
 
-    async def _examine(self) -> None:
+    async def _recheck(self) -> None:
         """Looks whether what the doctor has found still lasts."""
         from backends.doctor.examine import examine
 
         await examine(self.ui.cluster)
 
     def _show_body(self) -> None:
-        moment = self.moment
-        if moment is None:
+        ctx = self.ctx
+        if ctx is None:
             return
-        found = FINDINGS.rows(moment.snapshot, self.place)
-        rows = lines_wanted(FINDINGS, found, moment, self.size.width)
+        finding_rows = FINDINGS.rows(ctx.snapshot, self.location)
+        rows = lines_needed(FINDINGS, finding_rows, ctx, self.size.width)
         if rows != self._rows:
             self._rows = rows
-            self.divide()
+            self.relayout()
         width, height = self.body.size
         lines: tuple[Line, ...] = ()
-        if moment.snapshot.manager_problem and moment.snapshot.is_manager:
-            lines = states.no_quorum(moment, max(20, width))
+        if ctx.snapshot.manager_problem and ctx.snapshot.is_manager:
+            lines = states.no_quorum(ctx, max(20, width))
         elif width and height:
-            lines = overview(moment, width, height)
-        if not lines and moment.snapshot.link.state is LinkState.CONNECTING:
-            lines = ((), (("  ", ""), *states.connecting(moment, self.ui.session)))
+            lines = overview(ctx, width, height)
+        if not lines and ctx.snapshot.link.state is LinkState.CONNECTING:
+            lines = ((), (("  ", ""), *states.connecting(ctx, self.ui.session)))
         self.body.show(lines, stale=self.stale)
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:

@@ -11,28 +11,28 @@ from textual.geometry import Region
 
 from backends.api import Interest
 from backends.errors import BackendError
-from backends.folders import short as short_path
+from backends.folders import abbreviate as short_path
 from backends.model import Key, Kind, Node
 from backends.ssh.report import Reach
 from backends.ssh.target import NodeMapping, mapping_of
 from tui.bridge import Frame
-from tui.config_nodes import ConfigRefused
-from tui.details.machines.mapping import MappingForm, form_rows, story_rows
+from tui.config_nodes import ConfigWriteError
+from tui.details.machines.mapping import MappingForm, form_rows, login_rows
 from tui.frame import titles
 from tui.frame.interest import ALWAYS
 from tui.frame.layout import Layout
 from tui.frame.line_edit import LineEdit
 from tui.frame.mapping import FIELDS, SUDO, MappingDraft, draft_of, entries_for, entry, first_problem, mapping, problem
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.own_keys import OwnKeysPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
 
 #: Minimum width for the form beside the story of the node.
-BESIDE = 120
+SIDE_BY_SIDE_WIDTH = 120
 #: Rows of the form that are worth their place where it stands above the story.
 FORM_ROWS = 18
 
@@ -40,18 +40,18 @@ FORM_ROWS = 18
 class ReachPage(OwnKeysPage):
     """The place's last step is the node. Drafts are kept as long as the program runs."""
 
-    def __init__(self, place: Place) -> None:
+    def __init__(self, location: Location) -> None:
         super().__init__("reach")
-        self.place = place
+        self.location = location
         self.rule = TitleRule(id="story-rule")
-        self.story = LinesView(id="story")
+        self.report = LinesView(id="story")
         self.line = VLine(id="reach-line")
         self.form_rule = TitleRule(id="form-rule")
         self.form = LinesView(id="form")
         self.lay_out(self.regions)
-        self._begins: list[int] = []
+        self._field_starts: list[int] = []
         """The first row of each field, and of the button."""
-        self._moment: Moment | None = None
+        self._ctx: RenderContext | None = None
         self._drafts: dict[str, MappingDraft] = {}
         self._at = 0
         self._edit = LineEdit()
@@ -61,14 +61,14 @@ class ReachPage(OwnKeysPage):
 
     def compose(self) -> ComposeResult:
         yield self.rule
-        yield self.story
+        yield self.report
         yield self.line
         yield self.form_rule
         yield self.form
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Beside each other, or the form above the story."""
-        if width >= BESIDE:
+        if width >= SIDE_BY_SIDE_WIDTH:
             right = min(76, max(54, width * 2 // 5))
             left = width - right - 1
             self.line.show({0: "┬"})
@@ -92,14 +92,14 @@ class ReachPage(OwnKeysPage):
     @property
     def node(self) -> Node | None:
         """The node, as long as it is in the swarm."""
-        key = self.place.scope[-1] if self.place.scope else None
-        return self._moment.snapshot.nodes.get(key.id) if key is not None and self._moment is not None else None
+        key = self.location.scope[-1] if self.location.scope else None
+        return self._ctx.snapshot.nodes.get(key.id) if key is not None and self._ctx is not None else None
 
     @property
     def reach(self) -> Reach | None:
         """Present SSH state of the node."""
         node = self.node
-        return self._moment.reach.get(node.id) if node is not None and self._moment is not None else None
+        return self._ctx.reach.get(node.id) if node is not None and self._ctx is not None else None
 
     @property
     def saved(self) -> MappingDraft:
@@ -107,8 +107,8 @@ class ReachPage(OwnKeysPage):
         node = self.node
         if node is None:
             return MappingDraft("")
-        name, found = mapping_of(self._mappings(), node.hostname, node.id)
-        return draft_of(name or node.hostname or node.id, found)
+        name, saved_mapping = mapping_of(self._mappings(), node.hostname, node.id)
+        return draft_of(name or node.hostname or node.id, saved_mapping)
 
     @property
     def draft(self) -> MappingDraft:
@@ -140,36 +140,36 @@ class ReachPage(OwnKeysPage):
 
     def _is_valid(self) -> bool:
         """Checks the draft; moves to the first field with an error and shows it."""
-        wrong = first_problem(self.draft)
-        if wrong:
-            self._move(True, FIELDS.index(wrong))
-            self.ui.say(problem(self.draft, wrong), bad=True)
-        return not wrong
+        invalid_field = first_problem(self.draft)
+        if invalid_field:
+            self._move(True, FIELDS.index(invalid_field))
+            self.ui.show_message(problem(self.draft, invalid_field), bad=True)
+        return not invalid_field
 
-    def _try(self) -> None:
+    def _start_test(self) -> None:
         node = self.node
         if node is None or self.ui.cluster.nodes is None or not self._is_valid():
             return
         self.close()
-        self.ui.asking.cause(node.id)
+        self.ui.prompts.expect_login(node.id)
         self._tested = None
         self._testing = asyncio.create_task(self._test(node, mapping(self.draft)), name="test a mapping")
         self._testing.add_done_callback(lambda task: None if task.cancelled() else task.exception())
 
-    async def _test(self, node: Node, wanted: NodeMapping) -> None:
+    async def _test(self, node: Node, candidate: NodeMapping) -> None:
         nodes = self.ui.cluster.nodes
         try:
             if nodes is not None:
-                self._tested = await nodes.test(node.id, wanted)
+                self._tested = await nodes.test(node.id, candidate)
         except BackendError as error:
-            self.ui.failed("test", error)
+            self.ui.report_error("test", error)
         finally:
             self._testing = None
-            self.ui.asking.done(node.id)
+            self.ui.prompts.done(node.id)
         if self.is_mounted:
             self._show()
 
-    def _take_offer(self) -> None:
+    def _apply_suggestion(self) -> None:
         tested = self._tested or self.reach
         if tested is not None and tested.problem is not None and "sudo" in tested.problem.hint:
             self._set("sudo", "yes")
@@ -180,7 +180,7 @@ class ReachPage(OwnKeysPage):
         node, screen = self.node, self.ui
         draft, store = self.draft, screen.session.mappings
         if node is None or store is None:
-            screen.say("This session has no configuration file to save to.", bad=True)
+            screen.show_message("This session has no configuration file to save to.", bad=True)
             return
         if not self._is_valid():
             return
@@ -188,46 +188,46 @@ class ReachPage(OwnKeysPage):
             screen.hint("no changes")
             return
         try:
-            known = store.save(draft.name, mapping(draft), entry(draft))
-        except ConfigRefused as error:
-            screen.say(str(error), bad=True)
+            mappings = store.save(draft.name, mapping(draft), entry(draft))
+        except ConfigWriteError as error:
+            screen.show_message(str(error), bad=True)
             return
         self._drafts.pop(node.id, None)
         nodes = screen.cluster.nodes
         if nodes is not None:
-            nodes.map(known)
+            nodes.map(mappings)
             screen.call("node-try", node.id)
         live = self.reach is not None and self.reach.problem is None and bool(self.reach.how)
         later = "; used from the next connection on" if live else ""
-        screen.say(f"saved {draft.name} to {short_path(str(store.path))}{later}")
+        screen.show_message(f"saved {draft.name} to {short_path(str(store.path))}{later}")
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
-        if place.scope != self.place.scope or self._moment is None:
-            self.place, self._moment = place, moment
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        if location.scope != self.location.scope or self._ctx is None:
+            self.location, self._ctx = location, ctx
             self._at, self._on_form, self._tested = 0, True, None
             self._edit = LineEdit.of(self.draft.value(FIELDS[0]))
-        self.place, self._moment = place, moment
+        self.location, self._ctx = location, ctx
         self._show()
 
     def frame(self, frame: Frame) -> None:
-        self._moment = frame.moment
+        self._ctx = frame.ctx
         changes = frame.changes
         if changes is None or changes.links or changes.keys:
             self._show()
 
     def tick(self, now: float) -> bool:
-        if self._moment is None:
+        if self._ctx is None:
             return False
-        before = self.story.lines
-        self._moment = replace(self._moment, now=now)
+        before = self.report.lines
+        self._ctx = replace(self._ctx, now=now)
         self._show()
-        return self.story.lines != before
+        return self.report.lines != before
 
     def adapt(self, shape: Layout) -> None:
         super().adapt(shape)
-        self.divide()
+        self.relayout()
         self.call_after_refresh(self._show)
 
     def close(self) -> None:
@@ -243,28 +243,28 @@ class ReachPage(OwnKeysPage):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        return self.place.scope[-1:]
+        return self.location.scope[-1:]
 
     @property
     def interest(self) -> Interest:
         return Interest(ALWAYS | {Kind.ENGINE})
 
     def focus_pane(self) -> None:
-        (self.form if self._on_form else self.story).focus()
+        (self.form if self._on_form else self.report).focus()
 
     def footer(self, width: int) -> Line | None:
         if self._on_form:
-            return self.own_row(width)
+            return self.mode_footer(width)
         key = self.ui.keymap.key
-        told = [(key("pane.next"), "to the form"), (key("node.try"), "try now"), (key("node.keys"), "host keys")]
-        told += [(key("shell.node"), "shell there"), (key("reach.save") if width >= 100 else "", "save")]
-        return line(" ", titles.keys(*told, (key("help"), "help"), (key("back"), "back")))
+        hints = [(key("pane.next"), "to the form"), (key("node.try"), "try now"), (key("node.keys"), "host keys")]
+        hints += [(key("shell.node"), "shell there"), (key("reach.save") if width >= 100 else "", "save")]
+        return line(" ", titles.keys(*hints, (key("help"), "help"), (key("back"), "back")))
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if super().act(name, arguments):
             return True
         if name in MOVES:
-            self.story.move(MOVES[name])
+            self.report.move(MOVES[name])
         elif name in ("next-pane", "previous-pane"):
             self._move(not self._on_form)
         else:
@@ -290,12 +290,12 @@ class ReachPage(OwnKeysPage):
             "reach.previous": lambda: self._move(True, max(0, self._at - 1)),
             "reach.down": lambda: self._move(True, min(self._at + 1, len(FIELDS))),
             "reach.enter": self._enter,
-            "reach.try": self._try,
+            "reach.try": self._start_test,
             "reach.save": self._save,
-            "reach.as-saved": self._as_saved,
-            "reach.offer": self._take_offer,
-            "reach.story-down": lambda: self.story.move("page-down"),
-            "reach.story-up": lambda: self.story.move("page-up"),
+            "reach.as-saved": self._revert_field,
+            "reach.offer": self._apply_suggestion,
+            "reach.story-down": lambda: self.report.move("page-down"),
+            "reach.story-up": lambda: self.report.move("page-up"),
         }
 
     def _next(self) -> None:
@@ -310,11 +310,11 @@ class ReachPage(OwnKeysPage):
         else:
             self._save()
 
-    def _as_saved(self) -> None:
+    def _revert_field(self) -> None:
         if self._field:
             self._set(self._field, self.saved.value(self._field))
 
-    def pressed(self) -> None:
+    def after_key(self) -> None:
         self._show()
 
     def paste(self, text: str) -> bool:
@@ -333,8 +333,8 @@ class ReachPage(OwnKeysPage):
             if key in ("left", "right", "space"):
                 options = SUDO if field == "sudo" else self._names()
                 step = -1 if key == "left" else 1
-                now = self.draft.value(field)
-                at = options.index(now) if now in options else 0
+                current = self.draft.value(field)
+                at = options.index(current) if current in options else 0
                 self._set(field, options[(at + step) % len(options)])
         elif field:
             changed = self._edit.key(key, character)
@@ -356,19 +356,19 @@ class ReachPage(OwnKeysPage):
     # Drawing
 
     def _show(self) -> None:
-        moment, node = self._moment, self.node
-        if moment is None or not self.ready:
+        ctx, node = self._ctx, self.node
+        if ctx is None or not self.ready:
             return
-        left = titles.path(moment.snapshot, self.place, "reach")
+        left = titles.path(ctx.snapshot, self.location, "reach")
         self.rule.show(left, (), active=not self._on_form)
         if node is None:
-            self.story.show([(("The node has left the swarm.", "strong bold"),)])
+            self.report.show([(("The node has left the swarm.", "strong bold"),)])
             self.form.show(())
             self.form_rule.show((("Mapping", ""),), (), active=False)
             return
         trying = f"trying {node.name} with this draft" if self._testing is not None else ""
-        width = max(20, self.story.text_width)
-        self.story.show(story_rows(node, self.reach, self._tested, trying, moment, width))
+        width = max(20, self.report.text_width)
+        self.report.show(login_rows(node, self.reach, self._tested, trying, ctx, width))
         reach, draft, saved = self.reach, self.draft, self.saved
         target = reach.link.target if reach is not None and reach.link is not None else None
         if target is None and reach is not None and reach.targets:
@@ -386,11 +386,11 @@ class ReachPage(OwnKeysPage):
             node.hostname,
             self.ui.keymap.own.shown("reach.save"),
         )
-        rows, begins = form_rows(form, max(30, self.form.text_width))
+        rows, starts = form_rows(form, max(30, self.form.text_width))
         self.form.show(rows)
-        self._begins = begins
-        self.form.reveal(min(begins[self._at] + 1, len(rows) - 1))
-        self.form.reveal(begins[self._at])
+        self._field_starts = starts
+        self.form.reveal(min(starts[self._at] + 1, len(rows) - 1))
+        self.form.reveal(starts[self._at])
         count = sum(draft.value(field) != saved.value(field) for field in FIELDS)
         note: Line = ((f"draft, {count} changed", ""),) if count else (("as saved", "muted"),)
         self.form_rule.show(((f"Mapping of {node.name}", ""),), note, active=self._on_form)
@@ -403,7 +403,7 @@ class ReachPage(OwnKeysPage):
         """A click on a field moves there."""
         message.stop()
         if message.view is self.form:
-            at = sum(begin <= message.index for begin in self._begins) - 1
+            at = sum(start <= message.index for start in self._field_starts) - 1
             self._move(True, max(0, at))
         else:
             self._move(False)

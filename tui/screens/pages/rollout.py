@@ -9,7 +9,7 @@ from textual.geometry import Region
 
 from backends.api import Interest
 from backends.model import Key, Snapshot
-from backends.rollouts.recent import turned_back
+from backends.rollouts.recent import rollback_start
 from backends.rollouts.rollout import ReplicaStep, Rollout, rollout
 from tui.bridge import Frame
 from tui.details.events import event_line, newest_of
@@ -17,12 +17,12 @@ from tui.details.rollout.rollout import compact_lines, head_lines
 from tui.details.rollout.timeline import timeline
 from tui.frame import titles
 from tui.frame.layout import list_areas
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
-from tui.screens.pages.rollout_reading import RolloutReading
+from tui.screens.pages.rollout_diff import RolloutDiffLoader
 from tui.screens.panes import regions_of
 from tui.tables.rollout import AttemptRow, rollout_table
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
@@ -31,27 +31,27 @@ from tui.widgets.table import ResourceTable
 #: Events that are looked through for the moment at which it turned back.
 LOOK_BACK = 2000
 #: Lists of fewer rows than this leave no room for a timeline.
-_ROOMY = 24
+_FULL_TIMELINE_HEIGHT = 24
 
 
-def _place_of(row: AttemptRow) -> tuple[int, str]:
+def _lane_of(row: AttemptRow) -> tuple[int, str]:
     return row.slot, "" if row.slot else row.node_id
 
 
 class RolloutPage(ListPage):
     """A list of replicas with a head above it and a timeline below it."""
 
-    def __init__(self, place: Place) -> None:
-        self.reading = RolloutReading(lambda: self.ui.cluster)
-        super().__init__(place, rollout_table(self._run_of), "rollout")
+    def __init__(self, location: Location) -> None:
+        self.spec_diff = RolloutDiffLoader(lambda: self.ui.cluster)
+        super().__init__(location, rollout_table(self._run_of), "rollout")
         self.head = LinesView(id="head", margin=2)
         self.list_rule = TitleRule(id="list-rule")
         self.time_rule = TitleRule(id="time-rule")
         self.time = LinesView(id="time", margin=2)
         self._run: Rollout | None = None
-        self._of: tuple[Snapshot | None, int, str] = (None, 0, "")
+        self._cache_key: tuple[Snapshot | None, int, str] = (None, 0, "")
         """Inputs of the cached rollout."""
-        self._pointed = False
+        self._cursor_placed = False
         self._lane: tuple[int, str] | None = None
         """Slot, or node of a global service, under the cursor."""
 
@@ -80,114 +80,114 @@ class RolloutPage(ListPage):
         shape = self.shape
         events = min(shape.events, max(1, (height - top) // 4)) if self.has_events else 0
         below = regions_of(list_areas(width, height - top, shape, events))
-        found = {name: region.translate((0, top)) for name, region in below.items()}
-        title = found.pop("rule", None)
-        found["rule"] = Region(0, 0, width, 1)
-        found["head"] = Region(0, 1, width, top - 1)
-        table = found.get("list")
+        regions = {name: region.translate((0, top)) for name, region in below.items()}
+        title = regions.pop("rule", None)
+        regions["rule"] = Region(0, 0, width, 1)
+        regions["head"] = Region(0, 1, width, top - 1)
+        table = regions.get("list")
         if title is None or table is None:
-            return found
+            return regions
         if self._small:
             # The titles of the columns stand where the rule would be.
-            found["list"] = Region(table.x, table.y - 1, table.width, table.height + 1)
-            return found
-        found["list-rule"] = title
+            regions["list"] = Region(table.x, table.y - 1, table.width, table.height + 1)
+            return regions
+        regions["list-rule"] = title
         extra = self._timeline_rows(table.height)
         if extra:
-            found["list"] = Region(table.x, table.y, table.width, table.height - extra - 1)
-            found["time-rule"] = Region(table.x, table.bottom - extra - 1, table.width, 1)
-            found["time"] = Region(table.x, table.bottom - extra, table.width, extra)
-            joints = {0: "┬", found["time-rule"].y - top: "┤"}
-            if "events-rule" in found:
-                joints[found["events-rule"].y - top] = "┤"
+            regions["list"] = Region(table.x, table.y, table.width, table.height - extra - 1)
+            regions["time-rule"] = Region(table.x, table.bottom - extra - 1, table.width, 1)
+            regions["time"] = Region(table.x, table.bottom - extra, table.width, extra)
+            joints = {0: "┬", regions["time-rule"].y - top: "┤"}
+            if "events-rule" in regions:
+                joints[regions["events-rule"].y - top] = "┤"
             self.line.show(joints)
-        elif "events-rule" in found:
-            self.line.show({0: "┬", found["events-rule"].y - top: "┤"})
-        return found
+        elif "events-rule" in regions:
+            self.line.show({0: "┬", regions["events-rule"].y - top: "┤"})
+        return regions
 
     def _timeline_rows(self, room: int) -> int:
         """A scale, as many replicas as there are up to eight, and a legend, where the list keeps its part."""
-        return 10 if room >= _ROOMY else 7 if room >= 17 else 0
+        return 10 if room >= _FULL_TIMELINE_HEIGHT else 7 if room >= 17 else 0
 
     # The rollout
 
     def _run_of(self, snapshot: Snapshot, service_id: str) -> Rollout | None:
-        moment, known = self.moment, self._run
+        ctx, cached = self.ctx, self._run
         service = snapshot.services.get(service_id)
-        if service is None or moment is None:
+        if service is None or ctx is None:
             return None
-        if known is None or self._of != (snapshot, int(moment.now * 2), service_id):
-            self._of = (snapshot, int(moment.now * 2), service_id)
-            turned = None
+        if cached is None or self._cache_key != (snapshot, int(ctx.now * 2), service_id):
+            self._cache_key = (snapshot, int(ctx.now * 2), service_id)
+            rollback_time = None
             if service.update is not None and service.update.state.startswith("rollback"):
-                turned = turned_back(self.ui.cluster.events.tail(LOOK_BACK), service_id)
-            known = self._run = rollout(service, snapshot, moment.now, turned)
-        return known
+                rollback_time = rollback_start(self.ui.cluster.events.tail(LOOK_BACK), service_id)
+            cached = self._run = rollout(service, snapshot, ctx.now, rollback_time)
+        return cached
 
     @property
     def _key(self) -> Key | None:
-        return self.place.scope[-1] if self.place.scope else None
+        return self.location.scope[-1] if self.location.scope else None
 
     @property
     def run(self) -> Rollout | None:
         """The rollout at the moment shown."""
-        moment, key = self.moment, self._key
-        return self._run_of(moment.snapshot, key.id) if moment is not None and key is not None else None
+        ctx, key = self.ctx, self._key
+        return self._run_of(ctx.snapshot, key.id) if ctx is not None and key is not None else None
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
+    def open(self, location: Location, ctx: RenderContext) -> None:
         """Puts the cursor of another rollout on its first problem."""
-        if place.scope != self.place.scope:
-            self._pointed, self._lane = False, None
-        self._pointed = self._pointed or place.cursor is not None
-        super().open(place, moment)
+        if location.scope != self.location.scope:
+            self._cursor_placed, self._lane = False, None
+        self._cursor_placed = self._cursor_placed or location.cursor is not None
+        super().open(location, ctx)
 
-    def _point(self) -> None:
+    def _place_cursor(self) -> None:
         """Once the replicas are known: the first that failed, else the first that is at work."""
-        if self._pointed or not self.table.keys:
+        if self._cursor_placed or not self.table.keys:
             return
-        self._pointed = True
+        self._cursor_placed = True
         rows = self.table.rows_shown
-        wrong = [one for one in rows if one.step in (ReplicaStep.FAILED, ReplicaStep.PENDING)]
-        busy = [one for one in rows if one.step in (ReplicaStep.AGAIN, ReplicaStep.STARTING, ReplicaStep.STOPPING)]
-        for one in (*wrong[:1], *busy[:1])[:1]:
+        failed = [one for one in rows if one.step in (ReplicaStep.FAILED, ReplicaStep.PENDING)]
+        busy = [one for one in rows if one.step in (ReplicaStep.RETRYING, ReplicaStep.STARTING, ReplicaStep.STOPPING)]
+        for one in (*failed[:1], *busy[:1])[:1]:
             self.table.move_to(one.key)
 
     def _stay_on_lane(self) -> None:
         """Puts the cursor on the next task of its slot when the one under it was replaced."""
         row = self.table.cursor_row
         if row is None and self._lane is not None:
-            row = next((one for one in reversed(self.table.rows_shown) if _place_of(one) == self._lane), None)
+            row = next((one for one in reversed(self.table.rows_shown) if _lane_of(one) == self._lane), None)
             if row is not None:
                 self.table.follow(row.key)
                 self.show_detail()
         if row is not None:
-            self._lane = _place_of(row)
+            self._lane = _lane_of(row)
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
         if frame.changes is None or frame.changes.keys or frame.changes.kinds or frame.changes.links:
-            self._show_around()
+            self._show_summary_and_timeline()
 
     def tick(self, now: float) -> bool:
         """Time alone ends what is watched, and moves the timeline."""
-        if self.moment is None:
+        if self.ctx is None:
             return False
         before, steps = self.time.lines, self._steps()
-        self.moment = replace(self.moment, now=now)
+        self.ctx = replace(self.ctx, now=now)
         if self._steps() != steps:
-            self.table.update(self.moment)
+            self.table.update(self.ctx)
         moved = super().tick(now)
-        self._show_around()
+        self._show_summary_and_timeline()
         return moved or self.time.lines != before
 
     def _steps(self) -> tuple[object, ...]:
         run = self.run
-        return () if run is None else (run.phase, *(lane.step for lane in run.lanes))
+        return () if run is None else (run.phase, *(lane.step for lane in run.replicas))
 
     def close(self) -> None:
-        self.reading.stop()
+        self.spec_diff.stop()
         super().close()
 
     # Asked by the screen
@@ -195,82 +195,90 @@ class RolloutPage(ListPage):
     @property
     def interest(self) -> Interest:
         """The tasks of the service, wherever the cursor is."""
-        found = super().interest
+        base = super().interest
         key = self._key
-        return replace(found, services=frozenset({key.id})) if key is not None else found
+        return replace(base, services=frozenset({key.id})) if key is not None else base
 
     # Content
 
     def show_all(self) -> None:
         super().show_all()
-        self._show_around()
+        self._show_summary_and_timeline()
 
     def show_rules(self) -> None:
         """The keys of the page stand in its title, the count in the rule of its list."""
         super().show_rules()
-        moment = self.moment
-        if moment is None:
+        ctx = self.ctx
+        if ctx is None:
             return
         if not self._small:
-            self.list_rule.show((("Replicas", ""),), self._replicas(moment), active=False, warn=self.stale)
+            self.list_rule.show((("Replicas", ""),), self._replicas(ctx), active=False, warn=self.stale)
         key = self.ui.keymap.key
-        moves = self.run is not None and self.run.phase.moves
+        in_progress = self.run is not None and self.run.phase.in_progress
         keys = titles.keys(
-            *([(key("rollout.leave"), "leave it running")] if moves else []), (key("rollout.rollback"), "roll back")
+            *([(key("rollout.leave"), "leave it running")] if in_progress else []),
+            (key("rollout.rollback"), "roll back"),
         )
-        if not self.stale and not self.place.filter and not self.table.notice:
+        if not self.stale and not self.location.filter and not self.table.notice:
             self.rule.show(right=keys if self.size.width >= 80 else ())
 
-    def _replicas(self, moment: Moment) -> Line:
+    def _replicas(self, ctx: RenderContext) -> Line:
         """Number of replicas, not of attempts; with a filter the number of matches."""
         run = self.run
-        if run is None or self.place.filter or self.place.faults or self.table.marks:
-            return self.counted(moment)
-        return ((str(len(run.lanes)), ""), ("   by slot" if all(lane.slot for lane in run.lanes) else "   by node", ""))
+        if run is None or self.location.filter or self.location.faults or self.table.marks:
+            return self.title_counts(ctx)
+        return (
+            (str(len(run.replicas)), ""),
+            ("   by slot" if all(lane.slot for lane in run.replicas) else "   by node", ""),
+        )
 
-    def _show_around(self) -> None:
-        moment, run = self.moment, self.run
-        if moment is None:
+    def _show_summary_and_timeline(self) -> None:
+        ctx, run = self.ctx, self.run
+        if ctx is None:
             return
         width = max(20, self.head.text_width)
         if run is None:
             gone: Line = (("The service was removed.", "strong bold"),)
-            self.head.show((gone,) if moment.snapshot.engine is not None else ())
+            self.head.show((gone,) if ctx.snapshot.engine is not None else ())
             self.time.show(())
             return
-        self._point()
-        what = self.reading.what(run, self._read)
-        lines = compact_lines(run, moment, width, what) if self._small else head_lines(run, moment, width, what)
+        self._place_cursor()
+        changed_settings = self.spec_diff.changed_settings(run, self._on_diff_loaded)
+        lines = (
+            compact_lines(run, ctx, width, changed_settings)
+            if self._small
+            else head_lines(run, ctx, width, changed_settings)
+        )
         self.head.show(lines, stale=self.stale)
         self._stay_on_lane()
         height = self.time.size.height
-        rows, unit = timeline(run, moment, max(40, self.time.text_width), height, self._lane) if height else ((), "")
+        rows, unit = timeline(run, ctx, max(40, self.time.text_width), height, self._lane) if height else ((), "")
         self.time.show(rows, stale=self.stale)
         self.time_rule.show((("Timeline", ""),), ((unit, ""),) if unit else (), active=False, warn=self.stale)
 
     def show_events(self) -> None:
-        moment, key = self.moment, self._key
-        if moment is None or key is None or not self.has_events:
+        ctx, key = self.ctx, self._key
+        if ctx is None or key is None or not self.has_events:
             return
         rows = self.strip.size.height or self.shape.events
         width = max(10, self.strip.text_width)
-        found = newest_of(self.ui.cluster.events, key.id, rows)
-        self.strip.show([event_line(event, moment, width) for event in found], stale=self.cut_off)
+        events = newest_of(self.ui.cluster.events, key.id, rows)
+        self.strip.show([event_line(event, ctx, width) for event in events], stale=self.disconnected)
         right = titles.keys((self.ui.keymap.key("view.events"), "opens"))
-        if self.cut_off:
-            right = titles.stream_ended(moment)
+        if self.disconnected:
+            right = titles.stream_ended(ctx)
         self.events_rule.show((("Last event" if rows == 1 else "Events of the service", ""),), right, active=False)
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
         super().on_lines_view_resized(message)
-        self._show_around()
+        self._show_summary_and_timeline()
 
     def on_resource_table_row_highlighted(self, message: ResourceTable.RowHighlighted) -> None:
         super().on_resource_table_row_highlighted(message)
-        self._show_around()
+        self._show_summary_and_timeline()
 
-    def _read(self) -> None:
+    def _on_diff_loaded(self) -> None:
         """Shows an answer that has arrived."""
         if self.is_mounted:
             super().show_detail()
-            self._show_around()
+            self._show_summary_and_timeline()

@@ -27,7 +27,7 @@ class StatePage(Page):
         yield self.rule
         yield self.view
 
-    def say(self, screen: WholeScreen) -> None:
+    def show_state(self, screen: WholeScreen) -> None:
         """Sets the state to show."""
         self._shown = screen
         if self.ready:

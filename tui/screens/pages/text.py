@@ -11,9 +11,9 @@ from backends.model import Key
 from tui.frame import titles
 from tui.frame.line_edit import LineEdit
 from tui.frame.saving import save_text
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.page import Page
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import number, plural
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
@@ -27,12 +27,12 @@ class TextPage(Page):
 
     TITLE = ""
 
-    def __init__(self, place: Place, view: LinesView | LogView) -> None:
-        super().__init__(place.view)
-        self.place = place
-        self.rule = TitleRule(id=f"{place.view}-rule")
+    def __init__(self, location: Location, view: LinesView | LogView) -> None:
+        super().__init__(location.view)
+        self.location = location
+        self.rule = TitleRule(id=f"{location.view}-rule")
         self.view = view
-        self._moment: Moment | None = None
+        self._ctx: RenderContext | None = None
         self._edit: LineEdit | None = None
 
     def compose(self) -> ComposeResult:
@@ -45,23 +45,23 @@ class TextPage(Page):
         """The whole text, as it is saved."""
         raise NotImplementedError
 
-    def copied(self) -> str:
+    def clipboard_text(self) -> str:
         """The text that is copied."""
         return self.text()
 
-    def file_name(self, moment: Moment) -> str:
+    def file_name(self, ctx: RenderContext) -> str:
         """Default name for saving."""
         return f"{self.page_id}.txt"
 
-    def title(self, moment: Moment) -> Line:
+    def title(self, ctx: RenderContext) -> Line:
         """The left of its rule."""
-        return titles.path(moment.snapshot, self.place, self.TITLE)
+        return titles.path(ctx.snapshot, self.location, self.TITLE)
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         """The right of its rule."""
         return ((self.hits, ""),) if self.hits else ()
 
-    def as_of(self, moment: Moment) -> Line:
+    def as_of(self, ctx: RenderContext) -> Line:
         """Age of outdated text, or the reason, in place of the right of its rule."""
         return ()
 
@@ -69,7 +69,7 @@ class TextPage(Page):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        return self.place.scope[-1:]
+        return self.location.scope[-1:]
 
     @property
     def filterable(self) -> bool:
@@ -80,7 +80,7 @@ class TextPage(Page):
         return True
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        self.place = replace(self.place, filter=text)
+        self.location = replace(self.location, filter=text)
         self._edit = edit
         self.view.search(text)
         self._show_rule()
@@ -95,10 +95,10 @@ class TextPage(Page):
         match name:
             case "next-match" | "previous-match":
                 if not self.view.step(1 if name == "next-match" else -1):
-                    self.ui.hint("No hits." if self.place.filter else "Search with / first.")
+                    self.ui.hint("No hits." if self.location.filter else "Search with / first.")
                 self._show_rule()
             case "copy-page":
-                text = self.copied()
+                text = self.clipboard_text()
                 if text.strip():
                     self.ui.copy(text, plural(len(text.rstrip("\n").split("\n")), "line"))
             case "save":
@@ -110,24 +110,24 @@ class TextPage(Page):
         return True
 
     def _save(self, arguments: Sequence[str]) -> None:
-        if self._moment is not None and (text := self.text()):
-            whole = text if text.endswith("\n") else f"{text}\n"
-            said, bad = save_text(whole, self.file_name(self._moment), arguments, self._moment.now)
-            self.ui.say(said, bad=bad)
+        if self._ctx is not None and (text := self.text()):
+            content = text if text.endswith("\n") else f"{text}\n"
+            message, bad = save_text(content, self.file_name(self._ctx), arguments, self._ctx.now)
+            self.ui.show_message(message, bad=bad)
 
     # The title rule
 
     @property
     def hits(self) -> str:
         """``hit 3 of 12``; empty where nothing is searched."""
-        if not self.place.filter:
+        if not self.location.filter:
             return ""
-        current, found = self.view.current, self.view.matches
-        return f"hit {number(current)} of {number(found)}" if current else plural(found, "hit") if found else "no hit"
+        current, total = self.view.current, self.view.matches
+        return f"hit {number(current)} of {number(total)}" if current else plural(total, "hit") if total else "no hit"
 
     def _show_rule(self) -> None:
-        moment = self._moment
-        if moment is not None:
-            left = (*self.title(moment), *titles.filter_part(self.place.filter, self._edit))
-            old = self.as_of(moment)
-            self.rule.show(left, old or self.counted(moment), active=True, warn=bool(old))
+        ctx = self._ctx
+        if ctx is not None:
+            left = (*self.title(ctx), *titles.filter_part(self.location.filter, self._edit))
+            old = self.as_of(ctx)
+            self.rule.show(left, old or self.title_counts(ctx), active=True, warn=bool(old))

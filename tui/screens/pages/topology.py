@@ -16,10 +16,10 @@ from tui.frame import states, titles
 from tui.frame.interest import ALWAYS
 from tui.frame.layout import Layout, list_areas
 from tui.frame.line_edit import LineEdit
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.page import Page
 from tui.screens.panes import regions_of
-from tui.tables.spec import Detail, Moment
+from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import plural
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
@@ -30,9 +30,9 @@ from tui.widgets.scrolling import MOVES
 class TopologyPage(Page):
     """The matrix with its cursor, and the detail beside or below it."""
 
-    def __init__(self, place: Place) -> None:
+    def __init__(self, location: Location) -> None:
         super().__init__("topology")
-        self.place = place
+        self.location = location
         self.model = TopologyModel()
         self.rule = TitleRule(id="rule")
         self.view = LinesView(id="list", margin=0)
@@ -40,7 +40,7 @@ class TopologyPage(Page):
         self.detail_rule = TitleRule(id="detail-rule")
         self.detail = LinesView(id="detail")
         self.lay_out(self._regions)
-        self._moment: Moment | None = None
+        self._ctx: RenderContext | None = None
         self._edit: LineEdit | None = None
         self._shown: Detail | None = None
 
@@ -59,26 +59,26 @@ class TopologyPage(Page):
 
     # Told by the screen
 
-    def open(self, place: Place, moment: Moment) -> None:
+    def open(self, location: Location, ctx: RenderContext) -> None:
         """The cursor goes to the object that the place names."""
-        self.place, self._moment, self._edit = place, moment, None
-        self.model.update(moment)
-        wanted = place.cursor or (place.scope[-1] if place.scope else None)
-        if wanted is not None:
-            self.model.move_to(wanted)
-        self.set_filter(place.filter)
+        self.location, self._ctx, self._edit = location, ctx, None
+        self.model.update(ctx)
+        target = location.cursor or (location.scope[-1] if location.scope else None)
+        if target is not None:
+            self.model.move_to(target)
+        self.set_filter(location.filter)
 
     def frame(self, frame: Frame) -> None:
         changes = frame.changes
-        self._moment = frame.moment
+        self._ctx = frame.ctx
         concerned = {Kind.SERVICE, Kind.NETWORK, Kind.CONTAINER, Kind.TASK}
         if changes is None or changes.links or changes.kinds & concerned:
-            self.model.update(frame.moment)
+            self.model.update(frame.ctx)
             self._show()
 
     def adapt(self, shape: Layout) -> None:
         super().adapt(shape)
-        self.divide()
+        self.relayout()
         if self._on_detail and not (shape.detail_width or shape.detail_height or shape.only_detail):
             self.view.focus()
         self.call_after_refresh(self._show)
@@ -94,17 +94,17 @@ class TopologyPage(Page):
         return "detail" if self._on_detail else "list"
 
     @property
-    def left(self) -> Place:
-        return replace(self.place, cursor=self.model.target)
+    def current_location(self) -> Location:
+        return replace(self.location, cursor=self.model.target)
 
     @property
     def targets(self) -> tuple[Key, ...]:
         return (self.model.target,) if self.model.target is not None else ()
 
     @property
-    def nothing(self) -> str:
-        gone = self.model.gone
-        return f"{gone.name} is gone; move the cursor first" if gone is not None else super().nothing
+    def no_target_reason(self) -> str:
+        gone = self.model.removed
+        return f"{gone.name} is gone; move the cursor first" if gone is not None else super().no_target_reason
 
     @property
     def interest(self) -> Interest:
@@ -115,7 +115,7 @@ class TopologyPage(Page):
         return True
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        self.place = replace(self.place, filter=text)
+        self.location = replace(self.location, filter=text)
         self._edit = edit
         self.model.filter_by(text)
         self._show()
@@ -142,32 +142,32 @@ class TopologyPage(Page):
     # Parts
 
     def _show(self) -> None:
-        moment = self._moment
-        if moment is None:
+        ctx = self._ctx
+        if ctx is None:
             return
         width, height = self.view.size
-        snapshot = moment.snapshot
+        snapshot = ctx.snapshot
         stale = states.state_of(snapshot) is states.ScreenState.STALE or states.leaderless(snapshot, "topology")
-        notice = states.notice(moment, "topology", max(20, width or self.size.width))
+        notice = states.notice(ctx, "topology", max(20, width or self.size.width))
         if snapshot.engine is None:
-            lines: Sequence[Line] = ((), (("  ", ""), *states.connecting(moment, self.ui.session)))
+            lines: Sequence[Line] = ((), (("  ", ""), *states.connecting(ctx, self.ui.session)))
         else:
             lines = notice or (self.model.lines(width, height) if width and height else ())
         self.view.show(lines, stale=stale and not notice)
         detail_width = self.detail.text_width
         self._shown = self.model.detail(detail_width) if detail_width > 0 and not notice else None
         small = self.shape.detail_height and self.ui.detail_size == "normal"
-        found = self._shown
-        rows = () if found is None else found.compact if small and found.compact else found.lines
+        content = self._shown
+        rows = () if content is None else content.compact if small and content.compact else content.lines
         self.detail.show(rows, keep=False, stale=stale)
-        self._show_rules(moment, stale, bool(notice))
+        self._show_rules(ctx, stale, bool(notice))
 
-    def _show_rules(self, moment: Moment, stale: bool, empty: bool) -> None:
-        old = titles.as_of(states.read_at(moment.snapshot, "topology"), moment.now)
+    def _show_rules(self, ctx: RenderContext, stale: bool, empty: bool) -> None:
+        old = titles.as_of(states.read_at(ctx.snapshot, "topology"), ctx.now)
         count = f"{plural(len(self.model.services), 'service')} on {plural(len(self.model.networks), 'network')}"
         legend = "● attached, with its virtual address   " if self.rule.size.width >= 90 else ""
         right: Line = old if stale else ((legend, "faint"), (count, ""))
-        left = (("Services × networks", ""), *titles.filter_part(self.place.filter, self._edit))
+        left = (("Services × networks", ""), *titles.filter_part(self.location.filter, self._edit))
         self.rule.show(left, () if empty else right, active=not self._on_detail, warn=stale)
         title = self._shown.title if self._shown else ""
         key = self.ui.keymap.key
@@ -178,7 +178,7 @@ class TopologyPage(Page):
 
     def on_descendant_focus(self) -> None:
         """The heavy rule goes with the focus."""
-        if self._moment is not None:
+        if self._ctx is not None:
             self._show()
             self.ui.focus_moved()
 
@@ -191,11 +191,13 @@ class TopologyPage(Page):
         """A click on a row of the matrix takes the cursor there."""
         message.stop()
         rows = self.view.lines
-        here = next((index for index, row in enumerate(rows) if any("on_sel" in style for _, style in row)), None)
-        if message.view is not self.view or here is None or not HEAD <= message.index < len(rows):
+        cursor_index = next(
+            (index for index, row in enumerate(rows) if any("on_sel" in style for _, style in row)), None
+        )
+        if message.view is not self.view or cursor_index is None or not HEAD <= message.index < len(rows):
             return
-        step = "down" if message.index > here else "up"
-        for _ in range(abs(message.index - here)):
+        step = "down" if message.index > cursor_index else "up"
+        for _ in range(abs(message.index - cursor_index)):
             self.model.move(step)
         self._show()
         self.ui.cursor_moved()

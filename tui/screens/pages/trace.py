@@ -11,24 +11,24 @@ from backends.api import ExecRequest, Interest
 from backends.model import Key, Kind
 from backends.state.relations import relations
 from backends.trace.ends import end_of
-from backends.trace.report import Report
+from backends.trace.report import TraceReport
 from backends.trace.run import trace
 from tui.actions.objects import name_of
-from tui.actions.trace_ends import read_end, target
+from tui.actions.trace_endpoints import parse_endpoint, target
 from tui.bridge import Frame
 from tui.details.trace import trace_lines
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
-from tui.screens.entering import enter
+from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 #: Seconds after which a report is old: whoever comes to the page then wants a new one.
-_FRESH = 10.0
+_MAX_AGE = 10.0
 
 
 class TracePage(FactsPage):
@@ -37,19 +37,19 @@ class TracePage(FactsPage):
     TITLE = "trace"
     NEEDS = _NEEDS | {Kind.CONTAINER}
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self._test: asyncio.Task[None] | None = None
-        self._report: Report | None = None
+        self._report: TraceReport | None = None
         self._problem = ""
 
-    def open(self, place: Place, moment: Moment) -> None:
-        known = self._report
-        new = known is None or (place.scope, place.argument) != (self.place.scope, self.place.argument)
-        new = new or (known is not None and time.time() - known.at > _FRESH)
-        super().open(place, moment)
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        report = self._report
+        new = report is None or (location.scope, location.argument) != (self.location.scope, self.location.argument)
+        new = new or (report is not None and time.time() - report.at > _MAX_AGE)
+        super().open(location, ctx)
         if new:
-            self._begin()
+            self._start_trace()
 
     def close(self) -> None:
         """Ends the trace: the programs on the nodes end their tests by themselves."""
@@ -60,29 +60,29 @@ class TracePage(FactsPage):
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
         if self._report is None and not self._problem and self._test is None:
-            self._begin()
+            self._start_trace()
 
-    def _begin(self) -> None:
+    def _start_trace(self) -> None:
         """Begins as soon as both ends can be known."""
         self.close()
         self._report, self._problem = None, ""
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
-            self._test = self.ui.begin(self._run(), "the trace")
+            self._test = self.ui.start_task(self._run(), "the trace")
         self._show(keep=False)
 
     async def _run(self) -> None:
-        snapshot, read = self.ui.cluster.snapshot, read_end(self.place.argument)
-        source = self.place.scope[-1]
+        snapshot, parsed = self.ui.cluster.snapshot, parse_endpoint(self.location.argument)
+        source = self.location.scope[-1]
         try:
-            if isinstance(read, str):
-                raise LookupError(read)
-            to = target(snapshot, *read)
+            if isinstance(parsed, str):
+                raise LookupError(parsed)
+            to = target(snapshot, *parsed)
             ends = [end_of(snapshot, source), *((end_of(snapshot, to),) if isinstance(to, Key) else ())]
-            nodes = [spot.node_id for end in ends for spot in end.spots]
+            nodes = [endpoint.node_id for end in ends for endpoint in end.spots]
             nodes += snapshot.nodes if to == "" else ()
-            if await enter(self.ui, dict.fromkeys(nodes)):
-                self._report = await trace(self.ui.cluster, source, to, read[1], read[2])
+            if await prepare_node_access(self.ui, dict.fromkeys(nodes)):
+                self._report = await trace(self.ui.cluster, source, to, parsed[1], parsed[2])
             else:
                 self._problem = "Cancelled: nothing was tested."
         except LookupError as error:
@@ -95,32 +95,34 @@ class TracePage(FactsPage):
             if self.is_mounted:
                 self._show(keep=False)
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         if self._report is not None:
-            return trace_lines(self._report, moment, width)
+            return trace_lines(self._report, ctx, width)
         if self._problem:
             return (BLANK, ((f"{sym('fail')} {self._problem}", "err"),))
         return (BLANK, ((f"{sym('changing')} testing every hop from its own network", "chg"),))
 
-    def title(self, moment: Moment) -> Line:
-        source = name_of(moment.snapshot, self.place.scope[-1])
-        return ((f"Trace from {source} to {self.place.argument}", ""),)
+    def title(self, ctx: RenderContext) -> Line:
+        source = name_of(ctx.snapshot, self.location.scope[-1])
+        return ((f"Trace from {source} to {self.location.argument}", ""),)
 
-    def counted(self, moment: Moment) -> Line:
-        return super().counted(moment) or (((f"{self._report.seconds:.1f} s", ""),) if self._report is not None else ())
+    def title_counts(self, ctx: RenderContext) -> Line:
+        return super().title_counts(ctx) or (
+            ((f"{self._report.seconds:.1f} s", ""),) if self._report is not None else ()
+        )
 
-    def copied(self) -> str:
+    def clipboard_text(self) -> str:
         """The mend, where there is one."""
         fault = self._report.fault if self._report is not None else None
-        return fault.mend if fault is not None and fault.mend else super().copied()
+        return fault.fix if fault is not None and fault.fix else super().clipboard_text()
 
-    def file_name(self, moment: Moment) -> str:
-        return f"trace-{name_of(moment.snapshot, self.place.scope[-1])}-{self.place.argument}.txt"
+    def file_name(self, ctx: RenderContext) -> str:
+        return f"trace-{name_of(ctx.snapshot, self.location.scope[-1])}-{self.location.argument}.txt"
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         match name:
             case "trace-again":
-                self._begin()
+                self._start_trace()
             case "trace-shell":
                 self._open_shell()
             case "trace-reverse":
@@ -133,24 +135,24 @@ class TracePage(FactsPage):
         """Opens a shell on the node that needs the mend."""
         fault = self._report.fault if self._report is not None else None
         nodes = relations(self.ui.cluster.snapshot).node_names
-        found = next((id for id, name in nodes.items() if fault is not None and name == fault.mend_on), None)
-        if found is not None:
-            self.ui.run_shell(Key(Kind.NODE, found), ExecRequest())
+        node_id = next((id for id, name in nodes.items() if fault is not None and name == fault.fix_on), None)
+        if node_id is not None:
+            self.ui.run_shell(Key(Kind.NODE, node_id), ExecRequest())
         else:
             self.ui.hint("nothing is to be mended on another node")
 
     def _reverse(self) -> None:
         """Traces the other way: what was the target is where packets leave."""
-        snapshot, read = self.ui.cluster.snapshot, read_end(self.place.argument)
+        snapshot, parsed = self.ui.cluster.snapshot, parse_endpoint(self.location.argument)
         try:
-            to = target(snapshot, *read) if not isinstance(read, str) else read
+            to = target(snapshot, *parsed) if not isinstance(parsed, str) else parsed
         except LookupError as error:
             to = str(error.args[0])
         if not isinstance(to, Key):
-            self.ui.hint(f"{self.place.argument} is outside of the swarm: nothing can be tried from there")
+            self.ui.hint(f"{self.location.argument} is outside of the swarm: nothing can be tried from there")
             return
-        source = name_of(snapshot, self.place.scope[-1])
-        self.ui.go(replace(self.place, scope=(*self.place.scope[:-1], to), argument=source), replace=True)
+        source = name_of(snapshot, self.location.scope[-1])
+        self.ui.go(replace(self.location, scope=(*self.location.scope[:-1], to), argument=source), replace=True)
 
     @property
     def interest(self) -> Interest:

@@ -16,33 +16,33 @@ from tui.bridge import Frame
 from tui.details.network.buses import buses, path
 from tui.details.traffic import TrafficRow, traffic_rows
 from tui.frame import titles
-from tui.places import Place
+from tui.locations import Location
 from tui.screens.pages.list import ListPage
-from tui.tables.spec import Moment, TableSpec
+from tui.tables.spec import RenderContext, TableSpec
 from tui.tables.traffic import traffic_table
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 
 #: Kinds that tell whose an address is.
-_NAMED = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK})
+_ADDRESS_KINDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK})
 #: Seconds between two looks, at least.
-_PACE = 1.0
+_REBUILD_INTERVAL = 1.0
 #: Rows of the way through one service, where there is no room for the networks; a blank one stands below it.
-_PATH = 3
+_PATH_ROWS = 3
 
 
 class TrafficPage(ListPage):
     """List of pairs. Connections are read on the nodes only while it is shown."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place, traffic_table(self._rows, pairs=True), "traffic")
+    def __init__(self, location: Location) -> None:
+        super().__init__(location, traffic_table(self._rows, pairs=True), "traffic")
         self._pairs, self._others = self.spec, traffic_table(self._rows, pairs=False)
         self.map = LinesView(id="map", margin=0)
         self.map.can_focus = False
         self.pairs_rule = TitleRule(id="pairs-rule")
-        self._known: dict[bool, Traffic] = {}
-        self._old = False
+        self._samples: dict[bool, Traffic] = {}
+        self._outdated = False
         """Whether connections came or went since the list was made."""
         self._next = 0.0
         """When it may be made anew."""
@@ -56,12 +56,18 @@ class TrafficPage(ListPage):
 
     @property
     def has_events(self) -> bool:
-        return super().has_events and bool(self.place.scope)
+        return super().has_events and bool(self.location.scope)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """The drawing stands above the panes of the list."""
         wide = bool(self.shape.detail_width) and height >= 30
-        drawn = 0 if self.place.scope or self.shape.only_detail or height < 20 else height * 4 // 9 if wide else _PATH
+        drawn = (
+            0
+            if self.location.scope or self.shape.only_detail or height < 20
+            else height * 4 // 9
+            if wide
+            else _PATH_ROWS
+        )
         above = drawn + wide if drawn else 0
         regions = {name: area.translate((0, above)) for name, area in super().regions(width, height - above).items()}
         if drawn:
@@ -72,34 +78,34 @@ class TrafficPage(ListPage):
 
     # Rows
 
-    def table_for(self, place: Place) -> TableSpec[TrafficRow]:
-        return self._others if place.scope and place.scope[-1].kind is not Kind.NODE else self._pairs
+    def table_for(self, location: Location) -> TableSpec[TrafficRow]:
+        return self._others if location.scope and location.scope[-1].kind is not Kind.NODE else self._pairs
 
-    def _rows(self, snapshot: Snapshot, place: Place) -> Iterable[TrafficRow]:
-        of = place.scope[-1] if place.scope else None
-        traffic = self.known(of is not None and of.kind is not Kind.SERVICE)
+    def _rows(self, snapshot: Snapshot, location: Location) -> Iterable[TrafficRow]:
+        of = location.scope[-1] if location.scope else None
+        traffic = self.sample(of is not None and of.kind is not Kind.SERVICE)
         return traffic_rows(traffic, snapshot, of) if traffic is not None else ()
 
-    def known(self, tasks: bool) -> Traffic | None:
+    def sample(self, tasks: bool) -> Traffic | None:
         """Who talks to whom as of the last look; the page looks again while it is shown."""
-        if tasks not in self._known and self.display and self.moment is not None:
-            cluster, moment = self.ui.cluster, self.moment
-            self._known[tasks] = cluster.traffic.traffic(moment.snapshot, moment.now, tasks=tasks)
-        return self._known.get(tasks)
+        if tasks not in self._samples and self.display and self.ctx is not None:
+            cluster, ctx = self.ui.cluster, self.ctx
+            self._samples[tasks] = cluster.traffic.traffic(ctx.snapshot, ctx.now, tasks=tasks)
+        return self._samples.get(tasks)
 
     @property
     def interest(self) -> Interest:
-        found = super().interest
-        networks = self.moment.snapshot.networks.values() if self.moment is not None else ()
+        base = super().interest
+        networks = self.ctx.snapshot.networks.values() if self.ctx is not None else ()
         swarm = frozenset(network.id for network in networks if network.is_swarm)
-        return replace(found, kinds=found.kinds | _NAMED, networks=found.networks | swarm, traffic=True)
+        return replace(base, kinds=base.kinds | _ADDRESS_KINDS, networks=base.networks | swarm, traffic=True)
 
-    def open(self, place: Place, moment: Moment) -> None:
-        self.ui.traffic = self.known
-        self._known.clear()
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        self.ui.traffic = self.sample
+        self._samples.clear()
         # From the matrix one comes with a service: the cursor goes to the first pair with it.
-        service = place.cursor if place.cursor is not None and place.cursor.kind is Kind.SERVICE else None
-        super().open(replace(place, cursor=None) if service else place, replace(moment, traffic=self.known))
+        service = location.cursor if location.cursor is not None and location.cursor.kind is Kind.SERVICE else None
+        super().open(replace(location, cursor=None) if service else location, replace(ctx, traffic=self.sample))
         pairs = ((row.key, row.flow) for row in self.table.rows_shown)
         first = next((key for key, flow in pairs if service in (flow.caller.key, flow.called.key)), None)
         if service is not None and first is not None:
@@ -108,30 +114,30 @@ class TrafficPage(ListPage):
     def frame(self, frame: Frame) -> None:
         changes = frame.changes
         if changes is not None:
-            self._old |= changes.traffic or bool(changes.kinds & _NAMED)
+            self._outdated |= changes.traffic or bool(changes.kinds & _ADDRESS_KINDS)
             changes = Changes(links=changes.links, events=changes.events)
-        super().frame(Frame(frame.moment, changes))
-        self._renew()
+        super().frame(Frame(frame.ctx, changes))
+        self._rebuild()
 
     def tick(self, now: float) -> bool:
         moved = super().tick(now)
-        if self.moment is not None:
-            self.moment = replace(self.moment, now=now)
-        return self._renew() or moved
+        if self.ctx is not None:
+            self.ctx = replace(self.ctx, now=now)
+        return self._rebuild() or moved
 
-    def _renew(self) -> bool:
+    def _rebuild(self) -> bool:
         """Makes the list anew where it is old, once a second at most."""
-        began = time.perf_counter()
-        if not self._old or self.moment is None or began < self._next:
+        started = time.perf_counter()
+        if not self._outdated or self.ctx is None or started < self._next:
             return False
-        self._old = False
-        self._known.clear()
-        self.table.update(self.moment)
+        self._outdated = False
+        self._samples.clear()
+        self.table.update(self.ctx)
         self.show_detail()
         self.show_rules()
         # A list of thousands takes a twentieth of the time at most.
-        took = time.perf_counter() - began
-        self._next = began + max(_PACE, 20 * took)
+        took = time.perf_counter() - started
+        self._next = started + max(_REBUILD_INTERVAL, 20 * took)
         return True
 
     # Drawing
@@ -139,13 +145,15 @@ class TrafficPage(ListPage):
     @property
     def numbers(self) -> tuple[int, int]:
         """Pairs that talk: ports and silent neighbours are rows as well."""
-        return sum(row.talks for row in self.table.rows_shown), sum(row.talks for row in self.table.rows_in_scope)
+        return sum(row.has_traffic for row in self.table.rows_shown), sum(
+            row.has_traffic for row in self.table.rows_in_scope
+        )
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         """Without the pane that tells what nobody uses, the key that shows it comes first."""
-        hidden = not self.has_detail and not self.place.scope
+        hidden = not self.has_detail and not self.location.scope
         key = titles.keys((self.ui.keymap.key("pane.detail"), "what nobody used")) if hidden else ()
-        return (*key, *((("   ", ""),) if key else ()), *super().counted(moment))
+        return (*key, *((("   ", ""),) if key else ()), *super().title_counts(ctx))
 
     def show_detail(self) -> None:
         super().show_detail()
@@ -154,12 +162,12 @@ class TrafficPage(ListPage):
     def _draw(self) -> None:
         """Draws the networks, or the way through the service under the cursor."""
         width, height = self.map.size
-        if self.moment is None or not height or self.place.scope:
+        if self.ctx is None or not height or self.location.scope:
             return
         row: TrafficRow | None = self.table.cursor_row
-        traffic, focus = self.known(False), row.other.key if row is not None else None
+        traffic, focus = self.sample(False), row.other.key if row is not None else None
         draw = buses if self.pairs_rule.size.height else path
-        lines = draw(traffic, self.moment, focus, width, height) if traffic is not None and traffic.flows else ()
+        lines = draw(traffic, self.ctx, focus, width, height) if traffic is not None and traffic.flows else ()
         self.map.show(lines, stale=self.stale)
 
     def show_rules(self) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from tui.details.why import why
 from tui.screens.pages.facts import GONE, FactsPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 
@@ -15,6 +15,6 @@ class WhyPage(FactsPage):
 
     TITLE = "why"
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
-        found = why(self.place.scope[-1], moment, width) if self.place.scope else None
-        return found.lines if found is not None else GONE
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        explanation = why(self.location.scope[-1], ctx, width) if self.location.scope else None
+        return explanation.lines if explanation is not None else GONE

@@ -9,12 +9,12 @@ from backends.api import Json
 from backends.errors import BackendError
 from backends.redaction import redacted_body
 from tui.actions.objects import name_of
-from tui.details.raw import Raw, as_json, as_yaml, render
+from tui.details.raw import RawDocument, as_json, as_yaml, render
 from tui.frame import titles
+from tui.locations import Location
 from tui.look.symbols import sym
-from tui.places import Place
 from tui.screens.pages.facts import InspectPage
-from tui.tables.spec import Moment
+from tui.tables.spec import RenderContext
 from tui.text.ago import ago, number
 from tui.text.span import Line, line
 
@@ -22,50 +22,50 @@ from tui.text.span import Line, line
 class YamlPage(InspectPage):
     """Its place's argument is ``json`` or ``yaml``. It shows, copies and saves the document without its secrets."""
 
-    def __init__(self, place: Place) -> None:
-        super().__init__(place)
+    def __init__(self, location: Location) -> None:
+        super().__init__(location)
         self._document: Json = None
-        self._raw = Raw("", ())
+        self._raw = RawDocument("", ())
         self._read_at = 0.0
         self._hides = False
         self._problem = ""
 
     @property
-    def _form(self) -> str:
-        return "json" if self.place.argument == "json" else "yaml"
+    def _format(self) -> str:
+        return "json" if self.location.argument == "json" else "yaml"
 
-    def open(self, place: Place, moment: Moment) -> None:
-        if (place.scope, place.argument) != (self.place.scope, self.place.argument):
-            self._document, self._raw, self._problem = None, Raw("", ()), ""
-        super().open(place, moment)
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        if (location.scope, location.argument) != (self.location.scope, self.location.argument):
+            self._document, self._raw, self._problem = None, RawDocument("", ()), ""
+        super().open(location, ctx)
 
-    def take(self, document: Json) -> None:
+    def apply_response(self, document: Json) -> None:
         self._document, self._problem = document, ""
         self._read_at = self.ui.session.clock()
         self._write()
 
-    def refused(self, error: BackendError) -> None:
+    def apply_error(self, error: BackendError) -> None:
         self._problem = f"{error} {error.hint}".strip()
 
     def _write(self) -> None:
-        if self._document is not None and self._moment is not None:
+        if self._document is not None and self._ctx is not None:
             redacted = redacted_body(self._document)
             self._hides = redacted != self._document
-            self._raw = render(redacted, self._moment.snapshot, self._moment.now, form=self._form)
+            self._raw = render(redacted, self._ctx.snapshot, self._ctx.now, form=self._format)
 
-    def rows(self, moment: Moment, width: int) -> Sequence[Line]:
+    def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         waiting = line((self._problem, "err") if self._problem else (f"{sym('changing')} asking the engine", "chg"))
         return self._raw.lines or (waiting,)
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if name == "copy-with-secrets":
             if self._document is not None:
-                text = (as_json if self._form == "json" else as_yaml)(self._document)
-                self.ui.copy(text, f"the {self._form.upper()} with its secrets")
+                text = (as_json if self._format == "json" else as_yaml)(self._document)
+                self.ui.copy(text, f"the {self._format.upper()} with its secrets")
             return True
         if name != "toggle-json":
             return super().act(name, arguments)
-        self.place = replace(self.place, argument="json" if self._form == "yaml" else "yaml")
+        self.location = replace(self.location, argument="json" if self._format == "yaml" else "yaml")
         self._write()
         self._show(keep=False)
         return True
@@ -73,20 +73,20 @@ class YamlPage(InspectPage):
     def text(self) -> str:
         return self._raw.text
 
-    def file_name(self, moment: Moment) -> str:
-        return f"{name_of(moment.snapshot, self.place.scope[-1])}.{self._form}"
+    def file_name(self, ctx: RenderContext) -> str:
+        return f"{name_of(ctx.snapshot, self.location.scope[-1])}.{self._format}"
 
-    def title(self, moment: Moment) -> Line:
-        return titles.path(moment.snapshot, self.place, self._form)
+    def title(self, ctx: RenderContext) -> Line:
+        return titles.path(ctx.snapshot, self.location, self._format)
 
-    def counted(self, moment: Moment) -> Line:
+    def title_counts(self, ctx: RenderContext) -> Line:
         if not self._raw.lines:
             return ()
         hidden = "secrets hidden" if self._hides else ""
-        words = (self.hits, hidden, f"{number(len(self._raw.lines))} lines", f"read {ago(self._read_at, moment.now)}")
-        return (("   ".join(filter(None, words)), ""),)
+        parts = (self.hits, hidden, f"{number(len(self._raw.lines))} lines", f"read {ago(self._read_at, ctx.now)}")
+        return (("   ".join(filter(None, parts)), ""),)
 
-    def as_of(self, moment: Moment) -> Line:
+    def as_of(self, ctx: RenderContext) -> Line:
         if self._problem and self._raw.lines:
             return ((f"{sym('look')} {self._problem}", "warn bold"),)
-        return super().as_of(moment)
+        return super().as_of(ctx)

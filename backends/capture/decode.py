@@ -1,0 +1,180 @@
+"""Reads the first bytes of an IP packet: who sends what to whom, and what can be said about it in words."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import lru_cache
+from ipaddress import ip_address
+from struct import error as TooShort
+from struct import unpack_from
+from typing import NamedTuple, TypeVar
+
+T = TypeVar("T")
+_PROTOCOLS = {1: "icmp", 6: "tcp", 17: "udp", 58: "icmp6"}
+_FIN, _SYN, _RST, _ACK = 1, 2, 4, 16
+#: Docker's own name server in every container; packets to it have another port than 53.
+RESOLVER = "127.0.0.11"
+_HTTP = re.compile(rb"(?:HTTP/\d\S* )?([A-Z]{3,9} \S+(?= HTTP/|$)|(?<= )\d{3} [^\r\n]*)")
+_PRINTABLE = re.compile(rb"[ -~]{4,}")
+_TLS = {20: "", 21: "TLS alert", 22: "TLS handshake", 23: "encrypted by TLS"}
+_RECORDS = {1: "A", 5: "CNAME", 12: "PTR", 15: "MX", 16: "TXT", 28: "AAAA", 33: "SRV"}
+_CODES = {2: "the server failed", 3: "no such name", 5: "the server refuses"}
+_UNREACHABLE = {0: "no route to that network", 1: "no such host", 3: "nobody listens there"}
+
+
+class PacketHeaders(NamedTuple):
+    """Headers of a packet."""
+
+    protocol: str
+    """``tcp``, ``udp``, ``icmp``, ``icmp6``, else its number."""
+    source: str
+    target: str
+    source_port: int = 0
+    target_port: int = 0
+    size: int = 0
+    """Bytes of the whole packet."""
+    length: int = 0
+    """Bytes that it carries behind its headers."""
+    body: bytes = b""
+    """The first of them."""
+    flags: int = 0
+    sequence: int = 0
+    acknowledged: int = 0
+    ident: int = 0
+    """Number of the packet, which retries do not share."""
+
+    @property
+    def span(self) -> int:
+        """Numbers that it takes of a TCP connection's sequence: both ends count them alike, however it was cut."""
+        return self.length + bool(self.flags & _SYN) + bool(self.flags & _FIN) if self.protocol == "tcp" else 0
+
+
+@lru_cache(maxsize=4096)
+def _address(data: bytes) -> str:
+    return str(ip_address(data))
+
+
+def parse_headers(data: bytes) -> PacketHeaders | None:
+    """Returns the headers; ``None`` where too few bytes were kept, or it is no IP packet."""
+    try:
+        if data[0] >> 4 == 4:
+            size, ident, fragment, _, number = unpack_from("!HHHBB", data, 2)
+            start, source, target = (data[0] & 15) * 4, data[12:16], data[16:20]
+        elif data[0] >> 4 == 6:
+            size, number = unpack_from("!HB", data, 4)
+            size, ident, fragment, start, source, target = size + 40, 0, 0, 40, data[8:24], data[24:40]
+        else:
+            return None
+        source_port = target_port = flags = sequence = acknowledged = 0
+        if not fragment & 0x1FFF:  # a later piece has no ports
+            if number in (6, 17):
+                source_port, target_port = unpack_from("!HH", data, start)
+            if number == 17:
+                start += 8
+            elif number == 6 and len(data) >= start + 14:  # ICMP quotes less
+                sequence, acknowledged, offset, flags = unpack_from("!IIBB", data, start + 4)
+                start += (offset >> 4) * 4
+        ends = _address(source), _address(target), source_port, target_port
+    except (TooShort, IndexError, ValueError):
+        return None
+    protocol, length = _PROTOCOLS.get(number) or str(number), max(0, size - start)
+    return PacketHeaders(protocol, *ends, size, length, data[start:], flags & 23, sequence, acknowledged, ident)
+
+
+def describe(head: PacketHeaders) -> tuple[str, str]:
+    """Returns what a packet does in one word, and what it says."""
+    flags = head.flags
+    if head.protocol == "tcp":
+        if flags & _SYN:
+            return ("accept", "SYN ACK") if flags & _ACK else ("connect", "SYN")
+        if flags & _RST:
+            return "reset", "refused" if not head.sequence else "broken off"
+        if head.length:
+            return "data", summarize_payload(head.body)
+        return ("close", "FIN") if flags & _FIN else ("ack", "")
+    if head.protocol in ("icmp", "icmp6"):
+        return _try_decode(_icmp, head) or ("icmp", "")
+    if head.protocol == "udp" and (
+        53 in (head.source_port, head.target_port) or RESOLVER in (head.source, head.target)
+    ):
+        return _try_decode(_describe_dns, head.body) or ("data", summarize_payload(head.body))
+    return "data", summarize_payload(head.body) if head.protocol == "udp" else f"IP protocol {head.protocol}"
+
+
+def summarize_payload(body: bytes) -> str:
+    """Returns what can be read of the bytes that a packet carries: a line of HTTP, else the longest text."""
+    if match := _HTTP.match(body):
+        return match[1].decode("ascii", "replace")
+    if len(body) > 2 and body[0] in _TLS and body[1] == 3:
+        return _TLS[body[0]]
+    return max(_PRINTABLE.findall(body), key=len, default=b"").decode("ascii").strip()
+
+
+def _try_decode(function: Callable[[T], tuple[str, str]], data: T) -> tuple[str, str] | None:
+    """Returns what a function tells, or ``None`` where too few bytes were kept for it."""
+    try:
+        return function(data)
+    except (TooShort, IndexError, ValueError):
+        return None
+
+
+def _describe_dns(data: bytes) -> tuple[str, str]:
+    """Question or answer of a name server."""
+    flags, _, answers = unpack_from("!HHH", data, 2)
+    name, at = _name(data, 12)
+    kind = int(unpack_from("!H", data, at)[0]) if len(data) >= at + 2 else 0
+    query = f"{name} {_RECORDS.get(kind, kind or '')}".rstrip()
+    if not flags & 0x8000:
+        return "question", query
+    if code := flags & 15:
+        return "answer", f"{query}: {_CODES.get(code, f'error {code}')}"
+    return (
+        "answer",
+        f"{query}: {', '.join(_addresses(data, at + 4, answers)) or (f'{answers} records' if answers else 'none')}",
+    )
+
+
+def _addresses(data: bytes, at: int, count: int) -> list[str]:
+    """Returns addresses of an answer, as far as they were kept."""
+    addresses = []
+    for _ in range(count):
+        if len(data) <= at:
+            break
+        at = _name(data, at)[1]
+        if len(data) < at + 10:
+            break
+        kind, _, _, length = unpack_from("!HHIH", data, at)
+        at += 10 + length
+        if kind in (1, 28) and len(data) >= at:
+            addresses.append(_address(data[at - length : at]))
+    return addresses
+
+
+def _name(data: bytes, at: int) -> tuple[str, int]:
+    """Returns a name, and where it ends; one that refers to another place is not followed."""
+    parts = list[str]()
+    while at < len(data) and data[at]:
+        if data[at] >= 192:
+            return ".".join(parts), at + 2
+        parts.append(data[at + 1 : at + 1 + data[at]].decode("ascii", "replace"))
+        at += data[at] + 1
+    return ".".join(parts), at + 1
+
+
+def _icmp(head: PacketHeaders) -> tuple[str, str]:
+    kind, code = head.body[0], head.body[1]
+    is_ipv6 = head.protocol == "icmp6"
+    if kind in ((128, 129) if is_ipv6 else (8, 0)):
+        return ("ping", "") if kind in (8, 128) else ("pong", "")
+    original = parse_headers(head.body[8:]) if kind in ((1, 2, 3) if is_ipv6 else (3, 11)) else None
+    if original is None:
+        return "icmp", f"type {kind}"
+    where = f"{original.target}:{original.target_port}" if original.target_port else original.target
+    if kind == 2 or (kind == 3 and code == 4 and not is_ipv6):
+        mtu = unpack_from("!I" if is_ipv6 else "!H", head.body, 4 if is_ipv6 else 6)[0]
+        return "too big", f"to {where}: {mtu} bytes would pass"
+    if kind == (3 if is_ipv6 else 11):
+        return "expired", f"on the way to {where}"
+    why = {0: 0, 3: 1, 4: 3}.get(code, code + 9) if is_ipv6 else code
+    return "refused", f"{where}: {_UNREACHABLE.get(why, 'forbidden on the way')}"

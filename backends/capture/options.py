@@ -1,0 +1,51 @@
+"""Which packets are caught, and how much of each."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+#: Bytes of a packet where nothing else is said.
+DEFAULT_SNAPLEN = 96
+
+
+@dataclass(frozen=True, slots=True)
+class CaptureOptions:
+    """Packets of one port, or all."""
+
+    port: int = 0
+    """0 for all."""
+    protocol: str = ""
+    snaplen: int = DEFAULT_SNAPLEN
+    """Bytes that are kept of each."""
+
+    @classmethod
+    def of(cls, port: str = "", snaplen: str = "") -> CaptureOptions:
+        """Reads ``3306`` or ``53/udp``, and a number of bytes. Raises ``ValueError`` with a sentence."""
+        number, slash, protocol = port.partition("/")
+        valid_protocol = protocol in ("tcp", "udp") if slash else True
+        if port and not (number.isascii() and number.isdecimal() and 0 < int(number) < 65536 and valid_protocol):
+            raise ValueError(f"{port} is no port: 3306 and 53/udp are")
+        if snaplen and not (snaplen.isascii() and snaplen.isdecimal() and 60 <= int(snaplen) <= 65535):
+            raise ValueError(f"{snaplen} is no number of bytes to keep of a packet: 60 to 65535 are")
+        return cls(int(number or 0), protocol, int(snaplen or DEFAULT_SNAPLEN))
+
+    @classmethod
+    def parse(cls, args: Sequence[str]) -> tuple[list[str], CaptureOptions]:
+        """Reads ``web db --port 3306 --bytes 200``: the names, and what is wanted. Raises ``ValueError``."""
+        names, values = list[str](), {"--port": "", "--bytes": ""}
+        rest = [part for word in args for part in (word.split("=", 1) if word.startswith("--") else (word,))]
+        while rest:
+            arg = rest.pop(0)
+            if not arg.startswith("-"):
+                names.append(arg)
+            elif arg not in values or not rest:
+                raise ValueError(f"{arg} needs a value" if arg in values else f"{arg} is unknown: --port, --bytes")
+            else:
+                values[arg] = rest.pop(0)
+        return names, cls.of(*values.values())
+
+    def __str__(self) -> str:
+        """As it is typed behind names."""
+        port = f"--port {self.port}{f'/{self.protocol}' if self.protocol else ''}" if self.port else ""
+        return f"{port} {f'--bytes {self.snaplen}' if self.snaplen != DEFAULT_SNAPLEN else ''}".strip()

@@ -1,0 +1,333 @@
+"""Packets in the order of time: what was caught at both of its ends is one, and says whether it arrived."""
+
+from __future__ import annotations
+
+import heapq
+from collections import Counter, deque
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from backends.capture.decode import RESOLVER, PacketHeaders, describe, parse_headers
+from backends.model import Value
+
+#: Packets that are kept; a file has them all.
+MAX_PACKETS = 5000
+#: Seconds by which clocks may differ: the end where a packet arrived waits for the one where it left, and after another
+#: such time packets are shown, in their order.
+_CLOCK_SKEW = 0.15
+#: Seconds after which a packet is lost, and for which it is remembered; the first of a connection longer, since it is
+#: tried again after 1, 3, 7 and 15 s.
+_LOST_AFTER, _RETENTION, _SYN_RETENTION = 2.0, 5.0, 20.0
+#: Steps that are done without a pause: keys wait for them.
+_BATCH_SIZE = 1000
+_SEQUENCE_MASK = 0xFFFFFFFF
+_NO_RECEIVERS = frozenset[str]()
+
+
+class DeliveryStatus(StrEnum):
+    """What became of a packet."""
+
+    UNKNOWN = ""
+    """Nobody listens at its other end."""
+    UNDERWAY = "underway"
+    YES = "yes"
+    LOST = "lost"
+    MISSED = "missed"
+    """It may have arrived: packets were missed there."""
+
+
+class CapturedPacket(NamedTuple):
+    """Packet as one container saw it."""
+
+    time: float
+    container_id: str
+    """ID of the container."""
+    direction: int
+    """0 if it left, 1 if it arrived, 2 if it stayed within."""
+    data: bytes
+
+
+class Packet(Value, frozen=True, kw_only=True):
+    """Packet, or a gap, whose ``what`` is ``missed``."""
+
+    number: int
+    time: float
+    source: str
+    target: str
+    what: str
+    """``connect accept data close reset ack question answer ping pong refused``, ``too big``, ``expired``, ``icmp``."""
+    text: str = ""
+    """What it says; anybody may have written that."""
+    head: PacketHeaders = PacketHeaders("", "", "")
+    data: bytes = b""
+    arrived: DeliveryStatus = DeliveryStatus.UNKNOWN
+    left_at: str = ""
+    """ID of the container where it was seen leaving."""
+    came_to: str = ""
+    """ID of the container where it was seen arriving."""
+
+
+@dataclass(slots=True)
+class _Sent:
+    """Packet that was seen leaving."""
+
+    ident: int
+    pair: tuple[str, str]
+    """Names of sender and target."""
+    since: float
+    """When it was first sent."""
+    tries: int
+    remaining: int
+    """Numbers of the sequence that have yet to arrive; 1 where it has none."""
+    expected: frozenset[str]
+    candidates: frozenset[str]
+    """Containers that can get it."""
+    number: int = -1
+    """Number of its packet, once that is shown."""
+    status: DeliveryStatus = DeliveryStatus.UNKNOWN
+    came_to: str = ""
+
+
+#: Tells from an address, as a container sees it, its name and the IDs of the containers that can have it; an empty one
+#: stands for others.
+AddressResolver = Callable[[str, str], tuple[str, frozenset[str]]]
+
+
+class PacketLog:
+    """Takes what is caught at ``places``, names by ID; ``save`` gets each packet once."""
+
+    def __init__(
+        self,
+        resolve: AddressResolver,
+        save: Callable[[float, bytes, int], None] = lambda _, __, ___: None,
+        max_packets: int = MAX_PACKETS,
+    ) -> None:
+        self._resolve, self._save, self._max_packets = resolve, save, max_packets
+        self.containers: dict[str, str] = {}
+        self.listening: set[str] = set()
+        """Containers whose node has told until now; what others got is not known."""
+        self.packets: dict[int, Packet] = {}
+        """The newest ones, by number."""
+        self.sides: dict[str, int] = {}
+        """Side of each container, where only packets count that pass between different ones."""
+        self.accepts: Callable[[str, str], bool] = lambda container_id, address: True
+        """Tells whether packets of a container count, by its own address."""
+        self.total = self.changes = 0
+        self.captured, self.missed = Counter[str](), Counter[str]()
+        """By ID of the container."""
+        self.lost = Counter[tuple[str, str]]()
+        """Packets that were lost one after the other, by sender and target."""
+        self._waiting: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
+        """Steps with their times."""
+        self._steps, self._settled = 0, 0.0
+        self._sent: dict[tuple[object, ...], list[_Sent]] = {}
+        self._expiry: list[tuple[float, int, tuple[object, ...]]] = []
+        self._in_flight: deque[tuple[float, _Sent]] = deque()
+        self._gaps: dict[str, tuple[float, int]] = {}
+        """When each container last missed packets, and the number of the gap."""
+
+    def record(self, captured: CapturedPacket) -> None:
+        """Takes a packet; ``settle`` shows it."""
+        head = parse_headers(captured.data)
+        if head is not None and self.accepts(
+            captured.container_id, head.target if captured.direction == 1 else head.source
+        ):
+            self.captured[captured.container_id] += 1
+            step = (self._on_outgoing, self._on_incoming, self._on_local)[captured.direction]
+            self._schedule(captured.time, captured.direction, step, captured, head)
+
+    def _schedule(self, time: float, wait: int, step: Callable[..., None], *args: object) -> None:
+        self._steps += 1
+        due = time + wait * _CLOCK_SKEW if len(self.containers) > 1 else time
+        heapq.heappush(self._waiting, (due, self._steps, step, args))
+
+    def record_dropped(self, container_id: str, count: int, now: float) -> None:
+        """Notes packets that a container had no room for."""
+        self.missed[container_id] += count
+        last, number = self._gaps.get(container_id, (0.0, -1))
+        old = self.packets.get(number)
+        if old is None or now - last > 1:
+            number, old = self.total, None
+        name = self.containers.get(container_id, container_id)
+        count += int(old.text.partition(" ")[0]) if old else 0
+        text = f"{count} packets: more came than could be read"
+        self._gaps[container_id] = now, number
+        if old:
+            self.packets[number] = replace(old, text=text)
+        else:
+            self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
+
+    def settle(self, until: float) -> bool:
+        """Shows packets until a time for which every node has told what it caught, and tells what is lost. Returns
+        false where more wait: others have their turn first."""
+        for _ in range(_BATCH_SIZE):
+            if not self._waiting or self._waiting[0][0] > until:
+                break
+            _, _, step, args = heapq.heappop(self._waiting)
+            step(*args)
+        else:
+            return False
+        while self._in_flight and self._in_flight[0][0] < until:
+            sent = self._in_flight.popleft()[1]
+            if sent.remaining and not sent.expected <= self.listening:
+                self._set_status(sent, DeliveryStatus.UNKNOWN)
+            elif sent.remaining:
+                missed = any(
+                    self._gaps.get(container_id, (0.0, 0))[0] > until - 2 * _LOST_AFTER
+                    for container_id in sent.expected
+                )
+                self._set_status(sent, DeliveryStatus.MISSED if missed else DeliveryStatus.LOST)
+        while self._expiry and self._expiry[0][0] < until:
+            key = heapq.heappop(self._expiry)[2]
+            if rest := self._sent.get(key, [])[1:]:
+                self._sent[key] = rest
+            else:
+                self._sent.pop(key, None)
+        self._settled = max(self._settled, until)
+        return True
+
+    def _add(self, packet: Packet) -> None:
+        self.packets[packet.number] = packet
+        self.total += 1
+        self.changes += 1
+        if len(self.packets) > self._max_packets:
+            del self.packets[next(iter(self.packets))]
+        if packet.data:
+            self._save(packet.time, packet.data, packet.head.size)
+
+    def _is_included(self, container_id: str, others: Collection[str]) -> bool:
+        own = self.sides.get(container_id)
+        return not self.sides or ("" not in others and any(self.sides.get(one, own) != own for one in others))
+
+    def _on_local(self, captured: CapturedPacket, head: PacketHeaders) -> None:
+        """A packet between programs of one container."""
+        if self.sides:
+            return
+        name = self.containers[captured.container_id]
+        source, target = ("resolver" if address == RESOLVER else name for address in (head.source, head.target))
+        self._show(captured, head, source, target, DeliveryStatus.YES, captured.container_id, captured.container_id)
+
+    def _show(
+        self,
+        captured: CapturedPacket,
+        head: PacketHeaders,
+        source: str,
+        target: str,
+        arrived: DeliveryStatus,
+        left_at: str,
+        came_to: str,
+        retry: str = "",
+    ) -> None:
+        what, text = describe(head)
+        self._add(
+            Packet(
+                number=self.total,
+                time=captured.time,
+                source=source,
+                target=target,
+                what=what,
+                text=f"{text}, {retry}" if text and retry else text or retry,
+                head=head,
+                data=captured.data,
+                arrived=arrived,
+                left_at=left_at,
+                came_to=came_to,
+            )
+        )
+
+    def _on_outgoing(self, captured: CapturedPacket, head: PacketHeaders) -> None:
+        name, candidates = self._resolve(captured.container_id, head.target)
+        expected = candidates & self.listening
+        # Where some of its receivers are not listened at, it may be with them. Late news came after what followed it.
+        expected = expected if expected == candidates and captured.time > self._settled - _CLOCK_SKEW else _NO_RECEIVERS
+        key = _key(head)
+        earlier = self._sent.setdefault(key, [])
+        first = earlier[-1] if earlier and head.span else None
+        since, tries = (first.since, first.tries + 1) if first else (captured.time, 1)
+        pair = (self.containers[captured.container_id], name)
+        status = DeliveryStatus.UNDERWAY if expected else DeliveryStatus.UNKNOWN
+        sent = _Sent(head.ident, pair, since, tries, head.span or 1, expected, candidates, status=status)
+        earlier.append(sent)
+        self._remember(key, captured.time + (_RETENTION if head.length or not head.span else _SYN_RETENTION))
+        if expected:
+            self._in_flight.append((captured.time + _LOST_AFTER, sent))
+        self._schedule(captured.time, 2, self._show_sent, captured, head, sent)
+
+    def _show_sent(self, captured: CapturedPacket, head: PacketHeaders, sent: _Sent) -> None:
+        if not self._is_included(captured.container_id, {sent.came_to} if sent.came_to else sent.candidates):
+            return
+        retry = f"try {sent.tries} after {captured.time - sent.since:.1f} s" if sent.tries > 1 else ""
+        source, target = sent.pair
+        target, sent.number = self.containers.get(sent.came_to, target), self.total
+        self._show(captured, head, source, target, sent.status, captured.container_id, sent.came_to, retry)
+
+    def _on_incoming(self, captured: CapturedPacket, head: PacketHeaders) -> None:
+        pending = self._sent.get(_key(head))
+        if pending:
+            self._mark_arrived(captured, head, pending)
+            return
+        name, candidates = self._resolve(captured.container_id, head.source)
+        if (
+            head.span
+            and head.length
+            and candidates
+            and candidates <= self.listening
+            and not candidates & self._gaps.keys()
+        ):
+            return  # a part of a larger packet of which another part was lost
+        if not self._is_included(captured.container_id, candidates):
+            return
+        ends = name, self.containers[captured.container_id]
+        self._schedule(
+            captured.time, 2, self._show, captured, head, *ends, DeliveryStatus.YES, "", captured.container_id
+        )
+
+    def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
+        """Notes the arrival of what left; on the way the numbers of a connection may be cut into packets otherwise."""
+        at, rest = head.sequence, head.span or 1
+        while pending:
+            sent = next((one for one in reversed(pending) if one.remaining and one.ident == head.ident), None)
+            sent = sent or next((one for one in reversed(pending) if one.remaining), None)
+            if sent is None:
+                return  # it came twice
+            part = min(rest, sent.remaining)
+            rest, sent.remaining, at = rest - part, sent.remaining - part, (at + part) & _SEQUENCE_MASK
+            if not sent.remaining:
+                self._set_status(sent, DeliveryStatus.YES, captured.container_id)
+            if not rest and not sent.remaining:
+                return
+            key = _key(head._replace(sequence=at))
+            if sent.remaining:
+                self._sent.setdefault(key, []).append(sent)
+                self._remember(key, captured.time + _RETENTION)
+                return
+            pending = self._sent.get(key, [])
+
+    def _remember(self, key: tuple[object, ...], until: float) -> None:
+        self._steps += 1
+        heapq.heappush(self._expiry, (until, self._steps, key))
+
+    def _set_status(self, sent: _Sent, status: DeliveryStatus, container_id: str = "") -> None:
+        if status is DeliveryStatus.YES:
+            self.lost.pop(sent.pair, None)
+        elif status is DeliveryStatus.LOST:
+            self.lost[sent.pair] += 1
+        sent.status, sent.came_to = status, container_id
+        self.changes += 1
+        packet = self.packets.get(sent.number)
+        if packet is not None:
+            target = self.containers.get(container_id, packet.target)
+            self.packets[sent.number] = replace(packet, arrived=status, came_to=container_id, target=target)
+
+
+def _key(head: PacketHeaders) -> tuple[object, ...]:
+    """What a packet has at both of its ends, whoever translates addresses between them."""
+    if head.span:
+        return head.source_port, head.target_port, head.sequence
+    if head.protocol == "tcp":
+        return head.source_port, head.target_port, head.sequence, head.acknowledged, head.flags
+    return head.protocol, head.source_port, head.target_port, head.ident, head.body

@@ -1,0 +1,70 @@
+"""Places of errors in a typed line, for those that are found after it was read."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+
+from backends.change.cli.flag_error import FlagError
+from backends.change.cli.pflags import Parsed, read_flags
+from backends.change.cli.words import Word, line_words, words_from_argv
+from backends.change.line import docker_words
+from backends.change.verbs import AnyVerb, verb_named
+
+
+def locate_in_line(errors: Iterable[FlagError], text: str) -> tuple[FlagError, ...]:
+    """Gives each error the place of its flag or argument in a typed line; those that have one keep it."""
+    words = line_words(text)
+    return tuple(errors) if isinstance(words, FlagError) else _locate_all(errors, words)
+
+
+def locate_in_words(errors: Iterable[FlagError], words: Sequence[str]) -> tuple[FlagError, ...]:
+    """The same for words that a shell has taken apart; places are those in ``shlex.join(words)``."""
+    return _locate_all(errors, words_from_argv(words))
+
+
+def position_of(text: str, flag: str, message: str = "") -> tuple[int, int]:
+    """The place of a flag in a line, or of an argument by its name in capitals; of several, the one that the sentence
+    is about. (-1, -1) where there is none."""
+    (error,) = locate_in_line((FlagError(message, flag),), text)
+    return error.start, error.end
+
+
+def typed_command(words: tuple[Word, ...]) -> tuple[AnyVerb, tuple[Word, ...]] | None:
+    """The verb of a line with the words after it; ``None`` where it has none."""
+    rest = docker_words(words)
+    if isinstance(rest, FlagError) or len(rest) < 2:
+        return None
+    verb = verb_named(rest[0].text, rest[1].text)
+    return (verb, rest[2:]) if verb is not None else None
+
+
+def _locate_all(errors: Iterable[FlagError], words: tuple[Word, ...]) -> tuple[FlagError, ...]:
+    command = typed_command(words)
+    if command is None:
+        return tuple(errors)
+    verb, rest = command
+    parsed = read_flags(rest, verb.table, interspersed=verb.interspersed)
+    return tuple(errors if isinstance(parsed, FlagError) else (_locate(error, verb, parsed) for error in errors))
+
+
+def _locate(error: FlagError, verb: AnyVerb, parsed: Parsed) -> FlagError:
+    words = _flag(error.flag, parsed) or _arguments(error.flag, verb, parsed)
+    if not words:
+        return error
+    word = next((word for word in words if word.text and _mentions(error.message, word.text)), words[-1])
+    return error.at(word.start, word.end)
+
+
+def _mentions(message: str, text: str) -> bool:
+    return re.search(rf"(?<![\w.=-]){re.escape(text)}(?![\w.=-])", message) is not None
+
+
+def _flag(name: str, parsed: Parsed) -> Sequence[Word]:
+    """The words of a flag; ``service update`` names it with ``-add``."""
+    return parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or ()
+
+
+def _arguments(name: str, verb: AnyVerb, parsed: Parsed) -> Sequence[Word]:
+    words = [word for i, word in enumerate(parsed.arguments) if verb.argument(i) == name]
+    return words if name else ()

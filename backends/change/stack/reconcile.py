@@ -1,0 +1,72 @@
+"""The spec that a deploy writes to a service: it differs from the stored one only where the file says otherwise."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from backends.change.service.changes import keyed
+from backends.change.service.defaults import normalized
+from backends.change.service.parts import CONTAINER, Path
+from backends.change.spec import Spec, as_object, nested, sub
+
+#: The label in which the CLI keeps the image as the file names it.
+IMAGE_LABEL = "com.docker.stack.image"
+#: Lists whose order has no meaning. The CLI sorts most of them, differently from version to version.
+_UNORDERED = frozenset(
+    {
+        *("Env", "Mounts", "Secrets", "Configs", "Ulimits", "CapabilityAdd", "CapabilityDrop"),
+        *("Networks", "Aliases", "Ports", "Constraints", "Platforms"),
+    }
+)
+
+
+def reconciled_spec(before: Spec, posted: Spec, networks: Mapping[str, str], api_version: str = "") -> Spec:
+    """Returns ``posted`` as the engine would store it, or ``before`` itself if both mean the same. Parts that mean the
+    same are taken from ``before``, so that they restart no task. ``networks`` maps names to IDs."""
+    after = normalized(posted, api_version)
+    task = sub(after, "TaskTemplate")
+    for attachment in task.get("Networks", ()):
+        attachment["Target"] = networks.get(attachment["Target"], attachment["Target"])
+    # The CLI sends platforms only if it has asked the registry.
+    platforms = nested(before, "TaskTemplate", "Placement", "Platforms")
+    if platforms and nested(before, *CONTAINER, "Image") == nested(after, *CONTAINER, "Image"):
+        sub(task, "Placement")["Platforms"] = platforms
+    stored = normalized(before)
+    if _comparable((), _without_image_label(stored)) == _comparable((), _without_image_label(after)):
+        return before
+    result: Spec = _merged((), before, stored, after)
+    return result
+
+
+def _without_image_label(spec: Spec) -> Spec:
+    return spec | {"Labels": {key: text for key, text in spec.get("Labels", {}).items() if key != IMAGE_LABEL}}
+
+
+def _comparable(path: Path, value: Any) -> Any:
+    """A normalized value without empty objects and without order that has no meaning."""
+    if isinstance(value, dict) and path[:1] != ("Mode",):
+        members = {key: _comparable((*path, key), member) for key, member in value.items()}
+        return {key: member for key, member in members.items() if member is not None} or None
+    if isinstance(value, list):
+        items = [_comparable(path, member) for member in value]
+        return sorted({json.dumps(item, sort_keys=True) for item in items}) if path[-1] in _UNORDERED else items
+    return value
+
+
+def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
+    """``after`` with the unchanged parts of ``before``; ``stored`` is ``before`` normalized."""
+    if _comparable(path, stored) == _comparable(path, after):
+        return before
+    if isinstance(after, dict) and isinstance(before, dict):
+        merged = {
+            key: _merged((*path, key), before.get(key), as_object(stored).get(key), after.get(key))
+            for key in before | after
+        }
+        return {key: value for key, value in merged.items() if value is not None or before.get(key, 0) is None}
+    old, new = keyed(path, before), keyed(path, after)
+    if old and new:
+        same = dict(zip(old, stored, strict=True))
+        return [_merged((*path, key), old.get(key), same.get(key), member) for key, member in new.items()]
+    return after

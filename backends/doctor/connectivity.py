@@ -1,0 +1,261 @@
+"""Faults between nodes, from what became of the packets that were sent from each to each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from backends.doctor.measure import ESP, SMALL, Measurements, endpoint
+from backends.faults import peers
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.node import allow_command
+from backends.faults.view import NetworkState
+from backends.joining.ports import GOSSIP_PORT
+from backends.model import Network
+from backends.quoting import command_line
+from backends.state.wording import listing
+
+#: Node that packets leave, and node that they are for.
+Pair = tuple[str, str]
+_RESULT_LABELS = {"lost": "sent, but not arrived", "filtered": "arrived, but stopped by the packet filter there"}
+
+
+def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]:
+    """Finds ports that are closed between nodes, and overlays that carry nothing, or no full packets."""
+    lost: dict[Pair, dict[str, str]] = {}
+    pairs = {check[:2] for check in measured.port_checks}
+    works = {(a, b, id) for (a, b, id), pings in measured.pings.items() if any(one.result == "ok" for one in pings)}
+    plain = {path[:2] for path in works if not view.snapshot.networks[path[2]].encrypted}
+    encrypted = {path[:2] for path in works if view.snapshot.networks[path[2]].encrypted}
+    data = f"{view.data_port} udp"
+    for (a, b, port), result in measured.port_checks.items():
+        # An overlay that works may use other addresses than the swarm's own.
+        if result != "ok" and not (port == data and (a, b) in plain) and not (port == ESP and (a, b) in encrypted):
+            lost.setdefault((a, b), {})[port] = result
+    cut = {
+        pair for pair, ports in lost.items() if len(ports) == sum(check[:2] == pair for check in measured.port_checks)
+    }
+    for source, target, _ in grouped(cut, pairs):
+        yield _unreachable_fault(view, measured, source, target)
+    for port in dict.fromkeys(port for ports in lost.values() for port in ports):
+        closed = {pair for pair, ports in lost.items() if port in ports and pair not in cut}
+        for source, target, within in grouped(closed, pairs):
+            if port != f"{GOSSIP_PORT} udp" or not all(f"{GOSSIP_PORT} tcp" in lost[pair] for pair in within):
+                yield _blocked_port_fault(view, port, source, target, [lost[pair] for pair in within])
+    yield from _overlay_faults(view, measured, {frozenset(pair) for pair in lost}, lost)
+
+
+def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
+    """Joins pairs of one cause: yields source and target, one of them empty where all others have it, too."""
+    rest, all_pairs = set(bad), set(pairs)
+    if len(all_pairs) > 2 and all_pairs <= rest:
+        yield "", "", sorted(rest)
+        return
+    for end in (1, 0):
+        for node in sorted({pair[end] for pair in rest}):
+            own = {pair for pair in all_pairs if pair[end] == node}
+            if len(own) > 1 and own <= rest:
+                rest -= own
+                yield ("", node, sorted(own)) if end else (node, "", sorted(own))
+    for pair in sorted(rest):
+        yield *pair, [pair]
+
+
+def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
+    if not source and not target:
+        return "any node", "any other"
+    others = "the other nodes"
+    return (view.name(source) if source else others), (view.name(target) if target else others)
+
+
+def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
+    """Names both ends, or the one node that has it with all others."""
+    if source and target:
+        return FaultLocation("", view.name(source), view.name(target))
+    return FaultLocation(view.name(source or target) if source or target else "")
+
+
+def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, target: str) -> NetworkFault:
+    """Returns the fault of nodes between which no port is open."""
+    a, b = _names(view, source, target)
+    address = view.address(target)
+    reachable = any(result == "ok" for (_, to, _), result in measured.port_checks.items() if to == target)
+    if target and target not in view.nodes and not reachable:
+        return NetworkFault(
+            FaultCause.NODE_DOWN,
+            f"{b} answers {a} no more: it is off, or cut off.",
+            _where(view, source, target),
+            evidence=("the swarm takes it for ready", f"no port of {address} answers"),
+        )
+    arrived = any(result == "filtered" for (_, to, _), result in measured.port_checks.items() if to == target)
+    if target and not source and not arrived and view.seen_at(target):
+        return peers.wrong_advertise_address(view, target, a, f"no port of {address} answers any node")
+    return NetworkFault(
+        FaultCause.FIREWALL,
+        f"Nothing that {a} {'send' if not source else 'sends'} arrives at {b}.",
+        _where(view, source, target),
+        command_line("iptables -I INPUT -s", view.address(source), "-j", "ACCEPT")
+        if source and target and arrived
+        else "",
+        b if target else "",
+        ("all ports that the swarm needs were tried", *(("its packet filter stops it",) if arrived else ())),
+    )
+
+
+def _blocked_port_fault(
+    view: NetworkState, port: str, source: str, target: str, lost: list[dict[str, str]]
+) -> NetworkFault:
+    """Returns the fault of a port that is closed on the way from one node to another."""
+    a, b = _names(view, source, target)
+    number, _, protocol = port.partition(" ")
+    ports = {port: lost[0][port]}
+    cause, effect = FaultCause.FIREWALL, "it gets no tasks from that manager"
+    if number == str(GOSSIP_PORT):
+        cause, effect = (
+            FaultCause.GOSSIP_BLOCKED,
+            "names and addresses of containers are told there late, or not at all",
+        )
+        ports = {name: result for name, result in lost[0].items() if name.startswith(number)}
+    elif protocol == "udp":
+        cause, effect = FaultCause.VXLAN_BLOCKED, "containers on one do not reach those on the other"
+    elif not protocol:
+        cause, effect = FaultCause.ENCRYPTION, "encrypted networks carry nothing there"
+    kinds = sorted(name.partition(" ")[2].upper() for name in ports)
+    name = f"{listing(kinds)} {number}" if protocol else "ESP (IP protocol 50)"
+    arrived = "filtered" in ports.values()
+    return NetworkFault(
+        cause,
+        f"{name} from {a} {'does not reach' if protocol or len(kinds) < 2 else 'do not reach'} {b}: {effect}.",
+        _where(view, source, target),
+        _fix_command(view, source, target, ports, arrived=arrived),
+        b if target else "each of them",
+        tuple(f"{name}: {_RESULT_LABELS.get(result, result)}" for name, result in ports.items()),
+    )
+
+
+def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
+    """Returns the commands that take away the rules that stop ports on their target, else those that let them in. What
+    is stopped on the way no command on a node mends."""
+    node, address = view.nodes.get(target), view.address(source) if source else ""
+    return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
+
+
+def _overlay_faults(
+    view: NetworkState, measured: Measurements, reported: set[frozenset[str]], lost: dict[Pair, dict[str, str]]
+) -> Iterator[NetworkFault]:
+    """Judges packets that were sent through overlays where the ports between the nodes are open."""
+    small: dict[FaultCause, set[Pair]] = {FaultCause.VXLAN_BLOCKED: set(), FaultCause.ENCRYPTION: set()}
+    large: set[Pair] = set()
+    for (a, b, id), pings in measured.pings.items():
+        network, results = view.snapshot.networks[id], {one.size: one.result for one in pings}
+        if frozenset((a, b)) in reported:
+            continue
+        if results.get(SMALL) != "ok" and not any(result == "ok" for result in results.values()):
+            if stale := _stale_entry_faults(view, network, a, b):
+                yield from stale
+            else:
+                small[FaultCause.ENCRYPTION if network.encrypted else FaultCause.VXLAN_BLOCKED].add((a, b))
+        elif any(result != "ok" for result in results.values()):
+            large.add((a, b))
+    pairs = {path[:2] for path in measured.pings}
+    for cause, bad in small.items():
+        for source, target, _ in _grouped_undirected(bad, pairs):
+            yield _no_traffic_fault(view, cause, source, target)
+    for source, target, within in _grouped_undirected(large, pairs):
+        yield _mtu_fault(view, measured, source, target, within)
+
+
+def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
+    """Joins pairs whose answers were lost, which does not tell the direction."""
+    both = bad | {(b, a) for a, b in bad}
+    reported: set[frozenset[str]] = set()
+    for source, target, within in grouped(both, pairs | both):
+        if frozenset((source, target)) not in reported and not all(frozenset(pair) in reported for pair in within):
+            reported |= {frozenset((source, target)), *map(frozenset, within)}
+            yield source, target, within
+
+
+def _stale_entry_faults(view: NetworkState, network: Network, a: str, b: str) -> tuple[NetworkFault, ...]:
+    """Finds out whether one of them does not know where the other's load balancer is."""
+    directions: tuple[Pair, Pair] = ((a, b), (b, a))
+    readable = [(one, other) for one, other in directions if (one, network.id) in view.overlays]
+    return tuple(
+        fault
+        for source, target in readable
+        for fault in peers.stale_entries(view, network, source, target, endpoint(view, target, network)[0])
+    )
+
+
+def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target: str) -> NetworkFault:
+    a, b = _names(view, source, target)
+    lacking = sorted(view.name(id) for id, node in view.nodes.items() if "esp4" in node.missing)
+    if cause is FaultCause.ENCRYPTION and lacking:
+        return NetworkFault(
+            FaultCause.KERNEL_MODULE,
+            f"The kernel of {listing(lacking)} has no esp4: encrypted networks carry nothing there.",
+            FaultLocation(lacking[0] if len(lacking) == 1 else ""),
+            "modprobe esp4",
+            lacking[0] if len(lacking) == 1 else "each of them",
+            (f"nothing passes between {a} and {b}",),
+        )
+    if cause is FaultCause.ENCRYPTION:
+        return NetworkFault(
+            cause,
+            f"Encrypted networks carry nothing between {a} and {b}.",
+            _where(view, source, target),
+            "systemctl restart docker",
+            b if target else a if source else "each of them",
+            ("packets between them arrive, but are not decrypted: one of them lacks the other's keys",),
+        )
+    return NetworkFault(
+        cause,
+        f"Overlays carry nothing between {a} and {b}, though their ports are open.",
+        _where(view, source, target),
+        "",
+        "",
+        ("a small packet through an overlay is lost", f"what passes VXLAN on UDP {view.data_port} only may stop it"),
+    )
+
+
+def _mtu_fault(
+    view: NetworkState, measured: Measurements, source: str, target: str, within: list[Pair]
+) -> NetworkFault:
+    """Returns the fault of a way on which full packets are lost; names the card that is set smaller than the others."""
+    a, b = _names(view, source, target)
+    bad = [
+        pings
+        for path, pings in measured.pings.items()
+        if path[:2] in within and any(one.result != "ok" for one in pings)
+    ]
+    passed = min(max((one.size for one in pings if one.result == "ok"), default=0) for pings in bad)
+    full = max(one.size for pings in bad for one in pings)
+    interfaces = {
+        id: interface for id in {node for pair in within for node in pair} if (interface := _swarm_interface(view, id))
+    }
+    least = min(interfaces, key=lambda id: interfaces[id][1], default="")
+    small = least and interfaces[least][1] < max(mtu for _, mtu in interfaces.values())
+    overlay_names = sorted(
+        one.name for one in view.snapshot.networks.values() if one.driver == "overlay" and not one.ingress
+    )
+    smaller = f"com.docker.network.driver.mtu={passed}", f"{overlay_names[0] if overlay_names else 'NETWORK'}-{passed}"
+    return NetworkFault(
+        FaultCause.MTU,
+        f"Full packets are lost between {a} and {b}: connections open, and then hang.",
+        _where(view, source, target),
+        command_line("ip link set", interfaces[least][0], "mtu", max(mtu for _, mtu in interfaces.values()))
+        if small
+        else command_line("docker network create -d overlay --opt", *smaller),
+        view.name(least) if small else "",
+        (
+            f"{full} bytes are lost, {passed} pass",
+            *((f"{interfaces[least][0]} of {view.name(least)} has an MTU of {interfaces[least][1]}",) if small else ()),
+        ),
+    )
+
+
+def _swarm_interface(view: NetworkState, node_id: str) -> tuple[str, int] | None:
+    """Returns the name and MTU of the card through which a node reaches the others."""
+    address, node = view.address(node_id), view.nodes.get(node_id)
+    for link in node.interfaces if node is not None else ():
+        if any(text.partition("/")[0] == address for text in link.addresses):
+            return link.name, link.mtu
+    return None

@@ -1,0 +1,78 @@
+"""What each request carries: the path prefix of an engine's address, the API version, and docker's headers.
+
+The docker CLI sends the headers with every request, streams and execs included: a proxy in front of an engine lets
+nothing else through.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from backends import docker_config, folders
+from backends.errors import BadResponse, Unsupported
+
+#: Oldest API version that ``docker.APIClient`` of version 7 speaks.
+OLDEST_API = "1.24"
+#: Newest API version whose responses we decode (engine 29.7). Later ones remove fields, so a newer engine is asked for
+#: this one. It must not go below 1.44, the minimum of engines 29.0 to 29.2.
+HIGHEST_API = "1.55"
+
+
+@dataclass(frozen=True, slots=True)
+class RequestDefaults:
+    """Prefix and headers; ``prefix`` is ``/engine/a`` for ``tcp://gate:2375/engine/a``, mostly empty."""
+
+    prefix: str = ""
+    headers: Mapping[str, str] = field(default_factory=dict, repr=False)
+
+    def request(self, method: str, path: str, headers: Mapping[str, str], body: bytes = b"") -> bytes:
+        """Returns a whole request in bytes, for connections without the SDK."""
+        length = {"Content-Length": str(len(body))} if body else {}
+        lines = [f"{name}: {text}" for name, text in {**self.headers, **headers, **length}.items()]
+        return "\r\n".join([f"{method} {self.prefix}{path} HTTP/1.1", *lines, "", ""]).encode() + body
+
+
+def defaults_for(endpoint: str) -> RequestDefaults:
+    """Reads prefix and headers for an engine's address, ``tcp://host:port/path`` or another."""
+    parts = urlsplit(endpoint) if endpoint.startswith("tcp://") else None
+    custom_headers = docker_config.load(os.environ, Path(folders.home())).headers
+    headers = {**custom_headers, "Host": parts.netloc if parts else "docker", "User-Agent": "dnet-tui"}
+    return RequestDefaults(parts.path if parts else "", headers)
+
+
+def api_version(body: bytes) -> str:
+    """Returns the API version to use, given the response to ``GET /version``. Raises ``BadAnswer``, and
+    ``Unsupported`` where the engine and we have no version in common."""
+    newest, oldest = _version_field(body, "ApiVersion"), _version_field(body, "MinAPIVersion")
+    if not newest:
+        original = body[:400].decode(errors="replace")
+        raise BadResponse("This is not a Docker engine: it reports no API version.", original=original)
+    if _numbers(newest) < _numbers(OLDEST_API):
+        raise Unsupported(f"The engine speaks API {newest} only; at least {OLDEST_API} is needed.")
+    if _numbers(oldest) > _numbers(HIGHEST_API):
+        message = f"The engine needs API {oldest} or newer; this dnet-tui supports up to {HIGHEST_API}."
+        raise Unsupported(message, hint="Upgrade dnet-tui.")
+    return min(newest, HIGHEST_API, key=_numbers)
+
+
+def is_too_new(body: bytes) -> bool:
+    """Tells from the response to ``GET /version`` whether the engine's default version is above ``HIGHEST_API``."""
+    return _numbers(_version_field(body, "ApiVersion")) > _numbers(HIGHEST_API)
+
+
+def _version_field(body: bytes, field: str) -> str:
+    try:
+        version = json.loads(body)[field]
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return ""
+    return version if isinstance(version, str) and re.fullmatch(r"\d{1,4}\.\d{1,4}", version) else ""
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(part) for part in version.split(".") if part]

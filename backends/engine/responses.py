@@ -1,0 +1,235 @@
+"""Answers of an engine: their values, their errors as sentences, and the engine's clock."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+import msgspec
+from msgspec import Struct
+
+from backends.errors import (
+    ApiError,
+    BackendError,
+    BadResponse,
+    Conflict,
+    NoQuorum,
+    NotFound,
+    NotManager,
+    TimedOut,
+    Unsupported,
+)
+from backends.model import ClockOffset, Kind, Value
+from backends.wire import decode
+
+if TYPE_CHECKING:
+    from backends.api import Json
+
+_JSON_TYPES = ("application/json", "application/x-ndjson", "application/json-seq")
+
+
+class EngineResponse(Struct, frozen=True):
+    """Complete answer without an error."""
+
+    status: int
+    body: bytes
+    content_type: str
+    date: str
+    """``Date`` header."""
+
+
+def parse_head(head: bytes) -> tuple[int, dict[str, str]]:
+    """Returns status and headers, their names in lower case. Raises ``ValueError``."""
+    lines = head.decode("latin-1").split("\r\n")
+    version, _, rest = lines[0].partition(" ")
+    if not version.startswith("HTTP/1."):
+        raise ValueError("no HTTP answer")
+    headers = {}
+    for line in lines[1:]:
+        name, _, value = line.partition(":")
+        headers[name.strip().lower()] = value.strip()
+    return int(rest.split(" ", 1)[0]), headers
+
+
+def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
+    """Returns the error for a request that was not answered in time."""
+    return TimedOut(
+        f"The engine did not answer {what} within {limit:.3g} s.",
+        hint="It may be overloaded or hang: see its log.",
+        original=str(error),
+    )
+
+
+def decode_listing(kind: Kind, body: bytes, node_id: str, now: float) -> Sequence[Value]:
+    """Decodes a listing. Raises ``BadAnswer``, and ``Unsupported`` for kinds that engines do not list."""
+    match kind:
+        case Kind.NODE:
+            return decode.nodes(body)
+        case Kind.SERVICE:
+            return decode.services(body)
+        case Kind.TASK:
+            return decode.tasks(body)
+        case Kind.CONTAINER:
+            return decode.containers(body, node_id, now)
+        case Kind.NETWORK:
+            return decode.networks(body, node_id)
+        case Kind.VOLUME:
+            return decode.volumes(body, node_id)
+        case Kind.IMAGE:
+            return decode.images(body, node_id)
+        case Kind.CONFIG:
+            return decode.configs(body)
+        case Kind.SECRET:
+            return decode.secrets(body)
+    raise Unsupported(f"No engine lists objects of the kind {kind.value}.")
+
+
+def plain_json(body: bytes) -> Json:
+    """Decodes any JSON. Raises ``BadAnswer``."""
+    try:
+        return msgspec.json.decode(body)  # type: ignore[no-any-return]
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise BadResponse("The engine's answer is not JSON.", original=str(error)) from error
+
+
+def json_or_text(response: EngineResponse) -> Json:
+    """Returns several JSON documents as a list, an empty answer as ``None``, other text as it is. Raises
+    ``BadAnswer``."""
+    if not response.body.strip():
+        return None
+    if response.content_type.partition(";")[0].strip() not in _JSON_TYPES:
+        return response.body.decode("utf-8", "replace")
+    try:
+        return plain_json(response.body)
+    except BadResponse:
+        lines = [line for line in response.body.split(b"\n") if line.strip()]
+        if len(lines) < 2:
+            raise
+        return [plain_json(line) for line in lines]
+
+
+#: gRPC's wrapping of swarmkit's messages.
+_RPC = re.compile(r"\brpc error: code = (\w+) desc = ")
+_NO_LEADER = ("does not have a leader", "lost leader status", "no elected cluster leader", "raft: no leader")
+
+
+def error_message(body: bytes) -> str:
+    """Returns the engine's own words in the body of an error: ``{"message": …}``, or plain text from a proxy."""
+    try:
+        decoded = msgspec.json.decode(body)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return body[:4000].decode("utf-8", "replace").strip()
+    if isinstance(decoded, dict) and isinstance(decoded.get("message"), str):
+        return str(decoded["message"]).strip()
+    return body[:4000].decode("utf-8", "replace").strip()
+
+
+def status_error(status: int, message: str) -> BackendError:
+    """Returns the error for an HTTP status of 300 or more and the engine's message."""
+    text = message.lower()
+    if any(phrase in text for phrase in _NO_LEADER):
+        return NoQuorum(
+            "The swarm has no leader: too few managers are reachable to agree on anything.",
+            status=status,
+            hint="Bring back managers until more than half answer; running tasks go on meanwhile.",
+            original=message,
+        )
+    if status == 503 and (manager := _not_a_manager(text, status, message)) is not None:
+        return manager
+    if "update out of sequence" in text:
+        return Conflict(
+            "It was changed by someone else meanwhile.",
+            status=status,
+            hint="Read it again and repeat the change.",
+            original=message,
+        )
+    if status == 400 and "client version" in text and "api version" in text:
+        return Unsupported("The engine does not speak this API version.", original=message)
+    summary = format_message(message) or f"The engine answered with HTTP status {status}."
+    kind = {404: NotFound, 409: Conflict}.get(status, ApiError)
+    return kind(summary, status=status, hint=_hint(text), original=message)
+
+
+def _not_a_manager(text: str, status: int, message: str) -> NotManager | None:
+    if "needs to be unlocked" in text or "swarm is encrypted" in text:
+        return NotManager(
+            "This manager's swarm state is locked.",
+            status=status,
+            hint="Unlock it with: docker swarm unlock",
+            original=message,
+        )
+    if "not a swarm manager" not in text:
+        return None
+    if "worker nodes" in text:
+        return NotManager(
+            "This node is a worker: only a manager can show or change the swarm.",
+            status=status,
+            hint="Start dnet-tui on a manager, or promote this node from one.",
+            original=message,
+        )
+    return NotManager(
+        "This engine is not part of a swarm.",
+        status=status,
+        hint="Start one with docker swarm init, or join one with docker swarm join.",
+        original=message,
+    )
+
+
+def _hint(text: str) -> str:
+    if "does not support reading" in text:
+        return "Its log driver keeps nothing here: with json-file, local and journald a log can be read."
+    if "is not running" in text:
+        return "Start the container first."
+    if "is paused" in text:
+        return "Unpause the container first."
+    return ""
+
+
+def format_message(message: str) -> str:
+    """Returns the engine's words as a sentence, without gRPC's wrapping and line breaks."""
+    text = " ".join(_RPC.sub("", message).split())
+    if not text:
+        return ""
+    if text[0].islower() and text.split(" ", 1)[0].isalpha():
+        text = text[0].upper() + text[1:]
+    return text if text.endswith((".", "!", "?")) else f"{text}."
+
+
+#: Unit in seconds of the time in an HTTP header.
+_HEADER_RESOLUTION = 1.0
+#: Finest unit in seconds in which clocks are compared.
+_MIN_RESOLUTION = 0.001
+
+
+def measure_offset(engine_time: float, sent: float, received: float, resolution: float = 0.0) -> ClockOffset:
+    """Computes a clock's offset from an answer with the engine's time ``said``, of a question sent at ``asked`` and
+    answered at ``answered`` by our clock, all in seconds. ``grain`` is the unit that the answer is rounded down to."""
+    trip = max(0.0, received - sent)
+    return ClockOffset(
+        ahead=engine_time + resolution / 2 - (sent + trip / 2),
+        error=(trip + resolution) / 2 + _MIN_RESOLUTION,
+        at=sent + trip,
+    )
+
+
+def clock_offset(engine_time: float | None, date: str, sent: float, received: float) -> ClockOffset | None:
+    """Computes the offset from the time in an answer, else from its ``Date`` header, in whole seconds; returns ``None``
+    where there is neither."""
+    if engine_time is not None:
+        return measure_offset(engine_time, sent, received)
+    from email.utils import parsedate_to_datetime
+
+    try:
+        return measure_offset(parsedate_to_datetime(date).timestamp(), sent, received, _HEADER_RESOLUTION)
+    except (ValueError, OverflowError, OSError):
+        return None
+
+
+#: Error for a stream that ``is_packed``.
+COMPRESSED_STREAM = "A proxy before the engine compresses its streams, which was not asked for."
+
+
+def is_compressed(headers: Mapping[str, str]) -> bool:
+    """Tells whether a proxy has compressed an answer, unasked."""
+    return headers.get("content-encoding", "identity").lower() != "identity"

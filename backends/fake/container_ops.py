@@ -1,0 +1,195 @@
+"""Changes of containers, with their events."""
+
+from __future__ import annotations
+
+from backends.fake.engine_json import Obj, hex_id
+from backends.fake.http import HttpError
+from backends.fake.make.container import ZERO, pid_of
+from backends.fake.make.task import add_attachment, endpoint_json
+from backends.fake.world import FakeHost, World
+
+
+def start(world: World, host: FakeHost, container: Obj) -> None:
+    """Runs a container; joins its networks first, as the engine does."""
+    state = container["State"]
+    if state["Running"]:
+        return
+    _emit_network_events(world, host, container, "connect")
+    state.update(
+        Status="running",
+        Running=True,
+        Paused=False,
+        Pid=pid_of(container["Id"]),
+        ExitCode=0,
+        Error="",
+        StartedAt=world.stamp(),
+        FinishedAt=ZERO,
+    )
+    container["NetworkSettings"]["SandboxID"] = hex_id(f"sandbox/{container['Id']}/{world.index}")
+    container["NetworkSettings"]["SandboxKey"] = (
+        f"/var/run/docker/netns/{container['NetworkSettings']['SandboxID'][:12]}"
+    )
+    if "Health" in state:
+        state["Health"] = {"Status": "starting", "FailingStreak": 0, "Log": []}
+    world.emit_container(host, container, "start")
+
+
+def die(world: World, host: FakeHost, container: Obj, code: int, error: str = "") -> None:
+    """Ends a container as if its first process had."""
+    state = container["State"]
+    state.update(
+        Status="exited", Running=False, Paused=False, Pid=0, ExitCode=code, Error=error, FinishedAt=world.stamp()
+    )
+    container["NetworkSettings"]["SandboxID"] = container["NetworkSettings"]["SandboxKey"] = ""
+    _emit_network_events(world, host, container, "disconnect")
+    world.emit_container(host, container, "die", exitCode=str(code), execDuration="1")
+    for execution in host.execs.values():
+        if execution.container_id == container["Id"]:
+            execution.end(137)
+
+
+def kill(world: World, host: FakeHost, container: Obj, signal: str = "SIGKILL") -> None:
+    """Sends a signal, which may end the container. Raises ``HttpError`` 409 where it does not run."""
+    if not container["State"]["Running"]:
+        raise HttpError(
+            409, f"cannot kill container: {container['Id'][:12]}: container {container['Id']} is not running"
+        )
+    number = {"SIGKILL": 9, "KILL": 9, "9": 9, "SIGTERM": 15, "TERM": 15, "15": 15, "SIGINT": 2, "INT": 2}.get(
+        signal, 0
+    )
+    world.emit_container(host, container, "kill", signal=str(number or signal))
+    if number:
+        die(world, host, container, 128 + number if number == 9 else 0)
+
+
+def stop(world: World, host: FakeHost, container: Obj) -> None:
+    """Stops a container at once."""
+    if container["State"]["Running"]:
+        world.emit_container(host, container, "kill", signal="15")
+        die(world, host, container, 0)
+        world.emit_container(host, container, "stop")
+
+
+def remove(world: World, host: FakeHost, container: Obj, *, force: bool = False) -> None:
+    """Removes a container. Raises ``HttpError`` 409 for a running one without ``force``."""
+    if container["State"]["Running"]:
+        if not force:
+            raise HttpError(
+                409,
+                f'cannot remove container "{container["Name"]}": container is running: '
+                "stop the container before removing or force remove",
+            )
+        kill(world, host, container)
+    world.emit_container(host, container, "destroy")
+    host.containers.pop(container["Id"], None)
+    for key in [k for k, t in world.tasks.items() if _attaches(t, container["Id"])]:
+        world.drop_task(key)
+    world.touch("container", container["Id"])
+
+
+def _attaches(task: Obj, container_id: str) -> bool:
+    return bool((task["Spec"].get("NetworkAttachmentSpec") or {}).get("ContainerID") == container_id)
+
+
+def pause(world: World, host: FakeHost, container: Obj, *, on: bool) -> None:
+    """Pauses or unpauses a container. Raises ``HttpError`` 409 in the wrong state."""
+    state = container["State"]
+    if on and (not state["Running"] or state["Paused"]):
+        raise HttpError(409, f"Container {container['Id']} is {'already paused' if state['Paused'] else 'not running'}")
+    if not on and not state["Paused"]:
+        raise HttpError(500, f"Container {container['Id']} is not paused")
+    state.update(Status="paused" if on else "running", Paused=on)
+    world.emit_container(host, container, "pause" if on else "unpause")
+
+
+def set_health(world: World, host: FakeHost, container: Obj, health: str, output: str = "") -> None:
+    """Changes the result of a health check."""
+    before = container["State"].get("Health") or {"FailingStreak": 0, "Log": []}
+    bad = health == "unhealthy"
+    probe = {"Start": world.stamp(0.2), "End": world.stamp(), "ExitCode": int(bad), "Output": output}
+    container["State"]["Health"] = {
+        "Status": health,
+        "FailingStreak": before["FailingStreak"] + 1 if bad else 0,
+        "Log": [*before["Log"], probe][-5:],
+    }
+    world.emit_container(host, container, f"health_status: {health}")
+
+
+def probe(world: World, host: FakeHost, container: Obj) -> None:
+    """Reports a health check without a new result: the engine has events for every such exec."""
+    command = " ".join((container["Config"].get("Healthcheck") or {}).get("Test", ["CMD", "true"])[1:])
+    key = hex_id(f"exec/{container['Id']}/{world.index}/{world.random.random()}")
+    world.emit_container(host, container, f"exec_create: {command}", execID=key)
+    world.emit_container(host, container, f"exec_start: {command}", execID=key)
+    world.emit_container(host, container, "exec_die", execID=key, exitCode="0")
+
+
+def connect(world: World, host: FakeHost, network: Obj, container: Obj, settings: Obj) -> None:
+    """Connects a container to a network. Raises ``HttpError``, in the words of the engine."""
+    name, overlay = network["Name"], network["Driver"] == "overlay"
+    if name in container["NetworkSettings"]["Networks"]:
+        raise HttpError(403, f"endpoint with name {container['Name'][1:]} already exists in network {name}")
+    if overlay and not network["Attachable"]:
+        raise HttpError(
+            403,
+            f"Could not attach to network {name}: rpc error: code = PermissionDenied "
+            f"desc = network {name} not manually attachable",
+        )
+    requested = (settings.get("IPAMConfig") or {}).get("IPv4Address", "")
+    address = address_on(world, host, network, requested)
+    endpoint = endpoint_json(f"{container['Id']}", network, address, settings.get("Aliases"))
+    container["NetworkSettings"]["Networks"][name] = endpoint
+    if overlay and address:
+        add_attachment(world, container["Id"], network["Id"], host.name, address)
+    if container["State"]["Running"]:
+        world.emit(
+            host, "network", "connect", network["Id"], container=container["Id"], name=name, type=network["Driver"]
+        )
+    world.touch("container", container["Id"])
+
+
+def disconnect(world: World, host: FakeHost, network: Obj, container: Obj) -> None:
+    """Disconnects a container from a network. Raises ``HttpError`` 500 where it is not on it."""
+    name = network["Name"]
+    if container["NetworkSettings"]["Networks"].pop(name, None) is None:
+        raise HttpError(500, f"container {container['Id']} is not connected to network {name}")
+    for key, task in list(world.tasks.items()):
+        nets = [a["Network"]["ID"] for a in task.get("NetworksAttachments") or ()]
+        if _attaches(task, container["Id"]) and network["Id"] in nets:
+            world.drop_task(key)
+    world.emit(
+        host, "network", "disconnect", network["Id"], container=container["Id"], name=name, type=network["Driver"]
+    )
+    world.touch("container", container["Id"])
+
+
+def address_on(world: World, host: FakeHost, network: Obj, requested: str = "") -> str:
+    """Returns an address for a container in CIDR form; empty if the network has no subnet.
+
+    Raises ``HttpError`` for an address in use.
+    """
+    if network["Id"] in world.networks:
+        used = world.taken(network["Id"])
+    else:
+        endpoints = (c["NetworkSettings"]["Networks"].get(network["Name"]) for c in host.containers.values())
+        used = {e["IPAddress"] for e in endpoints if e}
+    if requested and requested in used:
+        raise HttpError(403, "Address already in use")
+    if network["Id"] in world.networks:
+        return world.address(network["Id"], requested) or ""
+    config = (network["IPAM"].get("Config") or [{}])[0]
+    if "Subnet" not in config:
+        return ""
+    base, _, prefix = config["Subnet"].partition("/")
+    stem = base.rpartition(".")[0]
+    free = requested or next((f"{stem}.{n}" for n in range(2, 255) if f"{stem}.{n}" not in used), "")
+    return f"{free}/{prefix}" if free else ""
+
+
+def _emit_network_events(world: World, host: FakeHost, container: Obj, action: str) -> None:
+    drivers = {n["Name"]: n["Driver"] for table in (world.networks, host.networks) for n in table.values()}
+    for name, endpoint in container["NetworkSettings"]["Networks"].items():
+        if name in drivers:
+            world.emit(
+                host, "network", action, endpoint["NetworkID"], container=container["Id"], name=name, type=drivers[name]
+            )

@@ -1,0 +1,99 @@
+"""Who has which address on the networks of the made-up swarm, and which names lead there."""
+
+from __future__ import annotations
+
+import functools
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from backends.fake.engine_json import Obj
+from backends.fake.make.service import service_networks
+from backends.fake.world import FakeHost, World
+
+
+class FakeEndpoint(NamedTuple):
+    """Owner of an address: a container, or a node's load balancer on that network."""
+
+    address: str
+    host: FakeHost
+    container: Obj | None = None
+
+
+class EndpointIndex:
+    """All ends of the nodes that are up, as their kernels have them."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self.by_network: dict[str, dict[str, FakeEndpoint]] = defaultdict(dict)
+        """By network and address."""
+        self.virtual: dict[tuple[str, str], Obj] = {}
+        """Service by network and virtual address."""
+        self._by_name: dict[tuple[str, str], Obj] = {}
+        """Service by network and name or alias."""
+        up = [host for host in world.hosts.values() if is_up(world, host)]
+        for (network, name), address in world.balancers.items():
+            if world.hosts.get(name) in up:
+                self.by_network[network][address] = FakeEndpoint(address, world.hosts[name])
+        for host in up:
+            for container in host.containers.values():
+                for entry in container["NetworkSettings"]["Networks"].values() if container["State"]["Running"] else ():
+                    if entry["IPAddress"]:
+                        self.by_network[entry["NetworkID"]][entry["IPAddress"]] = FakeEndpoint(
+                            entry["IPAddress"], host, container
+                        )
+        for service in world.services.values():
+            for entry in service["Endpoint"].get("VirtualIPs") or ():
+                self.virtual[entry["NetworkID"], entry["Addr"].partition("/")[0]] = service
+            for entry in service_networks(service["Spec"]):
+                for name in (service["Spec"]["Name"], *(entry.get("Aliases") or ())):
+                    self._by_name.setdefault((entry["Target"], name), service)
+
+    def has(self, network: str, address: str) -> bool:
+        """Tells whether anybody has an address on a network."""
+        return address in self.by_network[network] or (network, address) in self.virtual
+
+    def targets(self, network: str, service: Obj) -> list[str]:
+        """Returns the addresses of a service's tasks that take requests."""
+        addresses = []
+        for endpoint in self.by_network[network].values():
+            labels = endpoint.container["Config"]["Labels"] if endpoint.container is not None else {}
+            if endpoint.container is not None and labels.get("com.docker.swarm.service.id") == service["ID"]:
+                task = self._world.tasks.get(labels["com.docker.swarm.task.id"])
+                health = (endpoint.container["State"].get("Health") or {}).get("Status")
+                if task and task["Status"]["State"] == task["DesiredState"] == "running" and health != "starting":
+                    addresses.append(endpoint.address)
+        return addresses
+
+    def resolve(self, container: Obj, name: str) -> list[str]:
+        """Returns what docker's name server answers a container; nothing for a name that it does not know."""
+        for network in (one["NetworkID"] for one in container["NetworkSettings"]["Networks"].values()):
+            service = self._by_name.get((network, name.removeprefix("tasks.")))
+            if service is not None and (targets := self.targets(network, service)):
+                virtual = next((a for (on, a), one in self.virtual.items() if on == network and one is service), "")
+                return [virtual] if virtual and not name.startswith("tasks.") else targets
+            for endpoint in self.by_network[network].values():
+                if endpoint.container is not None and name in _names(endpoint.container, network):
+                    return [endpoint.address]
+        return []
+
+
+def _names(container: Obj, network: str) -> Iterator[str]:
+    yield from (container["Name"].removeprefix("/"), container["Config"]["Hostname"])
+    for endpoint in container["NetworkSettings"]["Networks"].values():
+        yield from (endpoint["Aliases"] or ()) if endpoint["NetworkID"] == network else ()
+
+
+def is_up(world: World, host: FakeHost) -> bool:
+    """Tells whether a machine runs."""
+    return host.node_id not in world.nodes or world.nodes[host.node_id]["Status"]["State"] != "down"
+
+
+def endpoint_index(world: World) -> EndpointIndex:
+    """Returns the ends of a world as it is now."""
+    return _cached_index(world, world.changes)
+
+
+@functools.lru_cache(maxsize=2)
+def _cached_index(world: World, changes: int) -> EndpointIndex:
+    return EndpointIndex(world)

@@ -1,0 +1,170 @@
+"""Faults between nodes that show in what each knows of the others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from backends import quoting
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.node import allow_command
+from backends.faults.view import NetworkState
+from backends.inside import responses
+from backends.model import Network
+from backends.quoting import command_line
+
+#: Parts of an overlay on a node, and what is lost with each.
+_PARTS = {
+    "vxlan": "its containers there reach no other node",
+    "bridge": "its containers there reach nobody",
+    "veth": "the container behind it reaches nobody",
+}
+
+
+def faults(view: NetworkState) -> Iterator[NetworkFault]:
+    """Finds nodes that have lost each other, and packets that are sent to the wrong one."""
+    reported: set[frozenset[str]] = set()
+    for (node_id, network_id), local_network in view.networks.items():
+        peers = {peer.address for peer in local_network.peers}
+        if not peers or not _is_established(view, local_network, node_id):
+            continue
+        for other in view.snapshot.nodes.values():
+            address, pair = view.address(other.id), frozenset((node_id, other.id))
+            if other.id == node_id or other.state != "ready" or pair in reported or address in peers:
+                continue
+            if (
+                (other.id, network_id) not in view.networks
+                or not address
+                or not _is_established(view, local_network, other.id)
+            ):
+                continue  # it takes no part in that network, or has just come
+            reported.add(pair)
+            yield gossip_lost(view, node_id, other.id, local_network)
+    for (node_id, network_id), overlay in view.overlays.items():
+        network = view.snapshot.networks.get(network_id)
+        if network is None or not any(one.kind == "vxlan" for one in overlay.interfaces):
+            continue
+        if not _is_established(view, network, node_id):
+            continue  # what it knows of the others is still on its way
+        off = [_interface_fault(view, network, node_id, one) for one in overlay.interfaces if _is_down(one)]
+        settled = {"", *(address for _, address in view.settled(network))}
+        yield from (one for one in off if one.address in settled)  # others may be about to begin
+        if any(not one.address for one in off):
+            continue  # the kernel forgets what it knows of the others then
+        for task, address in view.settled(network):
+            if task.node_id != node_id and frozenset((node_id, task.node_id)) not in reported:
+                yield from stale_entries(view, network, node_id, task.node_id, address)
+
+
+def _is_down(link: responses.NetInterface) -> bool:
+    return link.kind in _PARTS and not (link.up and (link.master or link.kind != "veth"))
+
+
+def _interface_fault(view: NetworkState, network: Network, node_id: str, link: responses.NetInterface) -> NetworkFault:
+    """Returns the fault of a part of an overlay that is switched off on a node, or plugged into nothing."""
+    name, effect, state = view.name(node_id), _PARTS[link.kind], "plugged into no bridge" if link.up else "switched off"
+    held = view.nodes[node_id].held if node_id in view.nodes else ()
+    return NetworkFault(
+        FaultCause.INTERFACE_TAKEN_OVER if link.up else FaultCause.INTERFACE_DOWN,
+        f"{link.name} of {network.name} on {name} is {state}: {effect}.",
+        FaultLocation(name),
+        _in_overlay(network, command_line("ip link set", link.name, *(("master", "br0") if link.up else ("up",)))),
+        name,
+        (),
+        frozenset({network.id}),
+        next((address for _, address, peer in held if peer == link.index), link.name) if link.kind == "veth" else "",
+    )
+
+
+def _is_established(view: NetworkState, network: Network, node_id: str) -> bool:
+    """Tells whether a node has taken part in a network for a while."""
+    return network.ingress or any(task.node_id == node_id for task, _ in view.settled(network))
+
+
+def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Network) -> NetworkFault:
+    """Returns the fault of two nodes of which one does not list the other."""
+    name, other, other_node = view.name(node_id), view.name(other_id), view.nodes.get(other_id)
+    return NetworkFault(
+        FaultCause.GOSSIP_BLOCKED,
+        f"{name} and {other} have lost each other: names and addresses of the one are not known to the other.",
+        FaultLocation("", name, other),
+        allow_command(
+            other_node.rules if other_node is not None else (), view.address(node_id), "7946 tcp", "7946 udp"
+        ),
+        other,
+        (
+            f"{other} is missing in the peers of {network.name} on {name}",
+            "gossip needs port 7946, TCP and UDP, both ways",
+        ),
+    )
+
+
+def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evidence: str) -> NetworkFault:
+    """Returns the fault of a node that has told the swarm an address at which others do not reach it."""
+    name, address, observed = view.name(node_id), view.address(node_id), view.seen_at(node_id)
+    return NetworkFault(
+        FaultCause.NODE_ADDRESS,
+        f"{name} has told the swarm the address {address}, at which {callers} cannot reach it.",
+        FaultLocation(name),
+        command_line(
+            "docker swarm leave; docker swarm join --advertise-addr", observed, "--token", "TOKEN", "MANAGER:2377"
+        ),
+        name,
+        (f"the managers see it at {observed}", evidence),
+    )
+
+
+def _in_overlay(network: Network, command: str) -> str:
+    """Makes a command run in the namespace of an overlay network."""
+    return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) " + command
+
+
+def mac_address(view: NetworkState, network_id: str, node_id: str, address: str) -> str:
+    """Returns the hardware address of a container: as its engine tells, else as docker makes it of the address."""
+    peer = view.networks.get((node_id, network_id))
+    macs = {one.ipv4.partition("/")[0]: one.mac for one in peer.endpoints} if peer is not None else {}
+    return macs.get(address) or "02:42:" + ":".join(f"{int(part):02x}" for part in address.split("."))
+
+
+def stale_entries(
+    view: NetworkState, network: Network, node_id: str, other_id: str, address: str
+) -> Iterator[NetworkFault]:
+    """Finds out whether a node sends packets for a container on another one to the right place."""
+    overlay = view.overlays[node_id, network.id]
+    name, other, other_address = view.name(node_id), view.name(other_id), view.address(other_id)
+    file = f"/run/docker/netns/{network.id[:10]}"
+    expected_mac = mac_address(view, network.id, other_id, address)
+    actual_mac = overlay.neighbours.get(address)
+    if actual_mac != expected_mac:
+        yield NetworkFault(
+            FaultCause.STALE_NEIGHBOUR,
+            f"{name} knows {'a wrong' if actual_mac else 'no'} hardware address for {address}, a container on {other}.",
+            FaultLocation(name, name, other),
+            _in_overlay(
+                network,
+                command_line("ip neigh replace", address, "lladdr", expected_mac, "dev", "vxlan0", "nud", "permanent"),
+            ),
+            name,
+            (
+                f"its neighbour entry is {actual_mac or 'missing'}, the container has {expected_mac}",
+                f"ip neigh in {file}",
+            ),
+            frozenset({network.id}),
+            address,
+        )
+    elif other_address and overlay.forwarding.get(expected_mac) != other_address:
+        sent = overlay.forwarding.get(expected_mac)
+        yield NetworkFault(
+            FaultCause.STALE_FORWARDING,
+            f"{name} sends packets for {address} to {sent or 'nobody'}; that container is on {other}, {other_address}.",
+            FaultLocation(name, name, other),
+            _in_overlay(
+                network,
+                command_line(
+                    "bridge fdb replace", expected_mac, "dev", "vxlan0", "dst", other_address, "self", "permanent"
+                ),
+            ),
+            name,
+            (f"the forwarding entry of {expected_mac} is {sent or 'missing'}", f"bridge fdb show dev vxlan0 in {file}"),
+            frozenset({network.id}),
+            address,
+        )

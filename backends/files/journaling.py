@@ -1,0 +1,68 @@
+"""The journal's entry of a file that is written in a container."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Coroutine
+from typing import TypeVar
+from uuid import uuid4
+
+from backends import quoting
+from backends.change.run.changer import Changer
+from backends.change.run.journal import Ending, JournalEntry, cluster_ids
+from backends.errors import BackendError
+from backends.files.copying import absolute
+from backends.files.writing import Declined
+from backends.model import Container
+
+_T = TypeVar("_T")
+
+
+def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
+    """Writes the docker command that copies a file into a container, with its node where that is another one. What was
+    edited has no file here: its ``source`` is ``-``."""
+    snapshot = changer.cluster.snapshot
+    node = snapshot.nodes.get(container.node_id)
+    local = source if source == "-" else absolute(source)
+    args = ["docker", "cp", *flags, local, f"{container.name or container.id[:12]}:{target}"]
+    if node is not None and node.id != snapshot.node_id:
+        args[1:1] = ["-H", f"ssh://{node.name}"]
+    return quoting.join(args)
+
+
+async def journaled(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:
+    """Writes a change to a container's files into the journal, before and after it. Raises ``ReadOnly``, ``OSError``
+    where the journal cannot be written, and what ``work`` raises."""
+    swarm, engine = cluster_ids(changer.cluster.snapshot)
+    started = changer.now()
+    entry = JournalEntry(
+        *(started, changer.context, line, Ending.SENT.value),
+        id=uuid4().hex[:12],
+        what=f"container {container.name or container.id[:12]}",
+        lost="What was there before is not kept.",
+        swarm=swarm,
+        engine=engine,
+        node=container.node_id,
+        objects=(f"container/{container.id}",),
+    )
+    try:
+        changer.require_writable()
+        await changer.journal.record_start(entry)
+    except BaseException:
+        work.close()
+        raise
+    ending, detail = Ending.UNKNOWN, ""
+    try:
+        result = await work
+        ending = Ending.DONE
+        return result
+    except (asyncio.CancelledError, Declined) as error:
+        ending, detail = Ending.CANCELLED, str(error)
+        raise
+    except BackendError as error:
+        ending, detail = Ending.REFUSED, str(error)
+        raise
+    finally:
+        with contextlib.suppress(OSError):  # a full disk must not hide what became of the file
+            changer.journal.append(entry.ended(ending, detail, changer.now() - started))

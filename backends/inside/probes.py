@@ -1,0 +1,187 @@
+"""The way into the networks of each node: as root over SSH or here, by ``sudo``, or by a helper container."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import msgspec
+
+from backends.errors import BackendError, Disconnected, PermissionRefused, TimedOut, Unsupported
+from backends.inside import helper, responses
+from backends.inside.client import NodeProgram
+from backends.inside.program import LINE, choose, command, source
+from backends.model import LinkState
+
+if TYPE_CHECKING:
+    from backends.api import Cluster, ExecSession
+
+_Response = TypeVar("_Found")
+#: Seconds that a program may take to begin.
+_START_TIMEOUT = 12.0
+#: Seconds in which a program that runs already has to say a word; later its node counts as cut off.
+_PING_TIMEOUT = 4.0
+#: Seconds that listening for packets may take.
+_SNIFF_TIMEOUT = 5.0
+
+
+class PrivilegeMethod(StrEnum):
+    """Ways into a node."""
+
+    ROOT = "root"
+    SUDO = "sudo"
+    HELPER = "helper"
+
+
+@dataclass(frozen=True, slots=True)
+class NodeAccess:
+    """A node as it was entered, or why it was not."""
+
+    node_id: str
+    method: PrivilegeMethod | None = None
+    problem: str = ""
+    """Reason in a few words."""
+    hint: str = ""
+    needs_helper: bool = False
+    """True if a helper container would get in."""
+
+    @property
+    def why(self) -> str:
+        """The reason with what would allow it, as sentences."""
+        return f"{self.problem}. {self.hint}".strip()
+
+
+class NeedsHelper(PermissionRefused):
+    """Only a helper container gets into this node, and none was allowed."""
+
+
+class NodeProbePool:
+    """Keeps one program per node, started when it is first asked. ``start`` runs a command on a node as its user, or
+    raises ``BackendError``; ``sudo`` tells whether ``sudo -n`` may be used there."""
+
+    def __init__(
+        self, cluster: Cluster, start: Callable[[str, str], Awaitable[ExecSession]], sudo: Callable[[str], bool]
+    ) -> None:
+        self._cluster, self._start, self._sudo = cluster, start, sudo
+        self.helpers: bool | None = None
+        """Whether helper containers may be started; none before the user was asked."""
+        self._programs: dict[str, asyncio.Task[tuple[NodeProgram, PrivilegeMethod]]] = {}
+
+    async def probe(self, node_id: str) -> NodeProgram:
+        """Returns the program of a node. Raises ``NeedsHelper`` or another ``BackendError``."""
+        return (await self._get_or_connect(node_id))[0]
+
+    async def request(self, node_id: str, kind: type[_Response], do: str, **values: Any) -> _Response | None:
+        """Asks the program of a node one question; nothing where it gives no answer."""
+        try:
+            return await (await self.probe(node_id)).request(kind, do, **values)
+        except BackendError:
+            return None
+
+    async def sniff(self, node_id: str, started: asyncio.Event, **values: Any) -> responses.SniffResult | None:
+        """Listens for packets at a node; nothing where it does not answer in time. Sets ``begun`` once it listens, and
+        in any case when it ends."""
+        result = None
+        try:
+            async with asyncio.timeout(_SNIFF_TIMEOUT):
+                async for line in (await self.probe(node_id)).parts("hear", **values):
+                    started.set()
+                    result = msgspec.json.decode(line, type=responses.SniffResult, strict=False)
+        except (BackendError, TimeoutError):
+            return None
+        finally:
+            started.set()
+        return result
+
+    async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
+        """Enters nodes, and tells how; starts no helper that was not allowed. Never raises ``BackendError``."""
+
+        async def check(node_id: str) -> NodeAccess:
+            name = f"{self._cluster.snapshot.node_name(node_id)}: "
+            try:
+                return NodeAccess(node_id, await self._connect_and_ping(node_id))
+            except BackendError as error:
+                why = str(error).rstrip(".?! ")
+                while why.startswith(name):
+                    why = why.removeprefix(name)
+                return NodeAccess(node_id, problem=why, hint=error.hint, needs_helper=isinstance(error, NeedsHelper))
+
+        return tuple(await asyncio.gather(*map(check, dict.fromkeys(node_ids))))
+
+    async def aclose(self) -> None:
+        """Ends all programs, and the helpers with them."""
+        tasks, self._programs = tuple(self._programs.values()), {}
+        for task in tasks:
+            if not task.done():
+                task.cancel()
+        done = [task.result()[0] for task in tasks if task.done() and not task.cancelled() and not task.exception()]
+        await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
+
+    async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
+        """Enters a node, and waits for a word of it: one that was cut off leaves its program there, and silent."""
+        was_running = node_id in self._programs
+        program, method = await self._get_or_connect(node_id)
+        if was_running:
+            try:
+                async with asyncio.timeout(_PING_TIMEOUT):
+                    await program.request(responses.InitProcess, "process")
+            except TimeoutError as error:
+                self._programs.pop(node_id, None)
+                await program.close()
+                raise TimedOut(f"it did not answer within {_PING_TIMEOUT:g} s") from error
+        return method
+
+    async def _get_or_connect(self, node_id: str) -> tuple[NodeProgram, PrivilegeMethod]:
+        task = self._programs.get(node_id)
+        if task is None or (task.done() and (task.cancelled() or task.exception() or task.result()[0].ended)):
+            task = self._programs[node_id] = asyncio.create_task(self._connect(node_id), name=f"enter {node_id[:12]}")
+        return await asyncio.shield(task)
+
+    async def _connect(self, node_id: str) -> tuple[NodeProgram, PrivilegeMethod]:
+        name, sudo = self._cluster.snapshot.node_name(node_id) or "this machine", self._sudo(node_id)
+        try:
+            program = await self._start_probe(await self._start(node_id, command()), name, sudo=sudo)
+            if program is not None:
+                return program, PrivilegeMethod.SUDO if (await program.hello).sudo else PrivilegeMethod.ROOT
+            why = "the login there is not root's"
+        except Unsupported:
+            raise
+        except BackendError as error:
+            link = self._cluster.snapshot.links.get(node_id)
+            if link is not None and link.state in (LinkState.STALE, LinkState.UNREACHABLE):
+                raise  # no helper gets there either
+            why = str(error).rstrip(".")
+        engine = await self._cluster.engine_at(node_id)
+        if not self.helpers:
+            raise NeedsHelper(f"{name}: {why}.", hint="A helper container would see it, which amounts to root there.")
+        program = await self._start_probe(await helper.start(engine, ("sh", "-c", LINE)), name, sudo=False)
+        assert program is not None  # it is root there
+        return program, PrivilegeMethod.HELPER
+
+    async def _start_probe(self, session: ExecSession, name: str, *, sudo: bool) -> NodeProgram | None:
+        """Starts the program in a shell; returns none where its user has no rights. Raises ``Unsupported`` where there
+        is no Python."""
+        program = NodeProgram(session, name)
+        try:
+            async with asyncio.timeout(_START_TIMEOUT):
+                await session.write(choose(sudo=sudo) + source())
+                hello = await program.hello
+        except TimeoutError as error:
+            await program.close()
+            raise Disconnected(
+                f"{name} did not start what looks into its networks within {_START_TIMEOUT:g} s."
+            ) from error
+        except BaseException:
+            with contextlib.suppress(BackendError):
+                await program.close()
+            raise
+        if hello.python:
+            return program
+        await program.close()
+        if hello.hello == 0:
+            raise Unsupported(f"{name} has no Python 3, which looks into its networks.")
+        return None

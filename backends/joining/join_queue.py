@@ -1,0 +1,229 @@
+"""List of the machines that are to join: checked when they are added, joined concurrently, kept until the program
+ends."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from backends.api import Cluster
+from backends.errors import BackendError
+from backends.joining.checks import Check, CheckState, PreflightResults, evaluate, worst
+from backends.joining.connector import HostConnector, JoinTarget
+from backends.joining.join import POLL_INTERVAL, JoinOperation, JoinPhase, JoinProgress
+from backends.joining.preflight import run_preflight
+from backends.joining.sender import RemoteChangeSender
+from backends.state.feed.clock import Clock, SystemClock
+
+_NO_RESULTS = PreflightResults()
+
+
+@dataclass(frozen=True, slots=True)
+class JoinCandidate:
+    """Machine that is to join."""
+
+    id: int
+    text: str
+    """Address as the user typed it."""
+    role: str = "worker"
+    preflight: PreflightResults = _NO_RESULTS
+    checks: tuple[Check, ...] = ()
+    since: float = 0.0
+    """Start of the last check, in seconds since the epoch."""
+    checking: bool = False
+    join_when_ready: bool = False
+    """True if it joins as soon as it is ready: the user confirmed while it was being checked."""
+    progress: JoinProgress | None = None
+
+    @property
+    def name(self) -> str:
+        """Host name where it is known, else the typed address."""
+        engine = self.preflight.engine
+        return (engine.name if engine is not None else "") or self.text
+
+    @property
+    def status(self) -> str:
+        """``asking``, ``ready``, ``mend`` (joins only on confirmation), ``refused``, or the state of its join:
+        ``joining``, ``joined``, ``pending``, ``gave up``, ``failed``, ``ended``."""
+        if self.progress is not None:
+            statuses = {JoinPhase.RUNNING: "joining", JoinPhase.REFUSED: "failed"}
+            return statuses.get(self.progress.phase, self.progress.phase.value)
+        if self.checking:
+            return "asking"
+        state = worst(self.checks)
+        return {CheckState.STOP: "refused", CheckState.FAIL: "mend", CheckState.OK: "ready"}.get(state, "asking")
+
+
+class JoinQueue:
+    """List of one session. ``told`` is called after each change; all methods belong to one event loop."""
+
+    def __init__(
+        self, cluster: Cluster, connector: HostConnector, sender: RemoteChangeSender, *, clock: Clock | None = None
+    ) -> None:
+        self._cluster, self._connector, self._sender = cluster, connector, sender
+        self._clock = clock or SystemClock()
+        self._rows: dict[int, JoinCandidate] = {}
+        self._targets: dict[int, JoinTarget] = {}
+        self._joins: dict[int, JoinOperation] = {}
+        self._tasks: dict[int, asyncio.Task[None]] = {}
+        self._number = 0
+        self.on_change: Callable[[], None] = lambda: None
+
+    @property
+    def rows(self) -> tuple[JoinCandidate, ...]:
+        """All machines, in the order in which they were added, with checks judged by the present state of the swarm."""
+        managers = sum(row.role == "manager" and row.status != "joined" for row in self._rows.values())
+        return tuple(self._with_checks(row, managers) for row in self._rows.values())
+
+    @property
+    def pending(self) -> tuple[JoinCandidate, ...]:
+        """Joins without a result, which may still succeed."""
+        return tuple(row for row in self.rows if row.status == "pending")
+
+    def row(self, id: int) -> JoinCandidate | None:
+        return next((row for row in self.rows if row.id == id), None)
+
+    def known_hosts(self) -> tuple[str, ...]:
+        """Returns the hosts in ssh_config."""
+        return self._connector.known_hosts()
+
+    @property
+    def checking(self) -> tuple[str, ...]:
+        """Logins of the machines that are being checked, as far as they are known."""
+        return tuple(self._targets[row.id].login for row in self._rows.values() if row.checking)
+
+    def add(self, text: str, role: str = "worker") -> int:
+        """Adds a machine and starts to check it; one that is listed already is checked again. Returns its ID. Raises
+        ``Unreachable`` where ``text`` is no address."""
+        text = text.strip()
+        for row in self._rows.values():
+            if row.text == text:
+                self.check(row.id)
+                return row.id
+        target = self._connector.target(text)
+        self._number += 1
+        self._rows[self._number] = JoinCandidate(self._number, text, role)
+        self._targets[self._number] = target
+        self.check(self._number, again=False)
+        return self._number
+
+    def set_role(self, id: int, role: str) -> None:
+        """Sets the role: worker or manager."""
+        row = self._rows.get(id)
+        if row is not None and row.progress is None:
+            self._put(replace(row, role=role))
+
+    async def remove(self, id: int) -> None:
+        """Removes a machine from the list; a join that was sent goes on there."""
+        task = self._tasks.pop(id, None)
+        if task is not None:
+            task.cancel()
+        self._rows.pop(id, None)
+        self._joins.pop(id, None)
+        target = self._targets.pop(id, None)
+        self.on_change()
+        if target is not None:
+            await target.close()
+
+    def check(self, id: int, *, again: bool = True) -> None:
+        """Checks a machine again. ``again`` is set at the user's request."""
+        row = self._rows.get(id)
+        if row is None or row.status in ("joining", "pending", "gave up"):
+            return
+        self._put(replace(row, checking=True, progress=None, preflight=PreflightResults(), since=self._clock.time()))
+        self._start_task(id, self._run_preflight(id, again))
+
+    def join(self, id: int) -> None:
+        """Joins a machine, now or as soon as it is ready. Callers confirm one that is not ready with the user."""
+        row = self._rows.get(id)
+        if row is None or row.status in ("joining", "joined", "pending", "gave up"):
+            return
+        if row.checking:
+            self._put(replace(row, join_when_ready=not row.join_when_ready))
+            return
+        self._start_task(id, self._join(id))
+
+    def abort(self, id: int) -> None:
+        """Ends an attempt that its engine continues."""
+        joining = self._joins.get(id)
+        if joining is not None:
+            self._start_task(id, self._abort(joining))
+
+    async def aclose(self) -> None:
+        """Closes the connections to all machines."""
+        for task in self._tasks.values():
+            task.cancel()
+        await asyncio.gather(*(target.close() for target in self._targets.values()), return_exceptions=True)
+
+    # -- inside -----------------------------------------------------------------------------------------
+
+    def _with_checks(self, row: JoinCandidate, managers: int) -> JoinCandidate:
+        if row.progress is not None:
+            return row  # its checks date from before it joined
+        other_managers = managers - 1 if row.role == "manager" else 0
+        return replace(
+            row, checks=evaluate(row.preflight, row.role, self._cluster.snapshot, other_managers=max(0, other_managers))
+        )
+
+    def _put(self, row: JoinCandidate) -> None:
+        if row.id in self._rows:
+            self._rows[row.id] = row
+            self.on_change()
+
+    def _start_task(self, id: int, work: object) -> None:
+        previous = self._tasks.get(id)
+        if previous is not None:
+            previous.cancel()
+        self._tasks[id] = asyncio.ensure_future(work)  # type: ignore[call-overload]
+
+    async def _run_preflight(self, id: int, again: bool) -> None:
+        def on_update(results: PreflightResults) -> None:
+            if id in self._rows:
+                self._put(replace(self._rows[id], preflight=results))
+
+        preflight = await run_preflight(self._targets[id], self._cluster, self._connector, on_update, again=again)
+        row = self.row(id)
+        if row is None:
+            return
+        ready = replace(self._with_checks(row, 0), checking=False)
+        self._put(replace(self._rows[id], preflight=preflight, checking=False, join_when_ready=False))
+        if row.join_when_ready and ready.status == "ready":
+            await self._join(id)
+
+    async def _join(self, id: int) -> None:
+        row = self.row(id)
+        if row is None:
+            return
+        self._rows[id] = row
+        if row.preflight.engine is not None:
+            self._connector.remember(row.preflight.engine.name, row.text)
+
+        def on_progress(progress: JoinProgress) -> None:
+            if id in self._rows:
+                self._put(replace(self._rows[id], progress=progress))
+
+        uplink = row.preflight.facts.uplink if row.preflight.facts is not None else ""
+        joining = JoinOperation(self._targets[id], self._cluster, self._sender, on_progress, uplink, self._clock)
+        self._joins[id] = joining
+        try:
+            progress = await joining.run(row.role)
+        except (BackendError, OSError) as error:
+            on_progress(JoinProgress(row.role, JoinPhase.REFUSED, message=str(error), hint=getattr(error, "hint", "")))
+            return
+        # An engine that gave up tries again after a restart.
+        unresolved = (JoinPhase.PENDING, JoinPhase.GAVE_UP)
+        while progress.phase in unresolved:
+            await joining.poll()
+            progress = joining.progress
+            if progress.phase in unresolved:
+                await self._clock.sleep(POLL_INTERVAL)
+            elif progress.phase is JoinPhase.RUNNING:
+                await joining.follow()
+                progress = joining.progress
+
+    async def _abort(self, joining: JoinOperation) -> None:
+        try:
+            await joining.abort()
+        except (BackendError, OSError) as error:
+            joining.on_progress(replace(joining.progress, message=str(error)))

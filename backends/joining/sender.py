@@ -1,0 +1,44 @@
+"""Changes on another machine's engine, sent and recorded in the journal like all others."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+
+from backends.api import Engine
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.plan import compile_request
+from backends.change.request import Request
+from backends.change.run.journal import Journal, new_entry
+from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.send import send
+from backends.change.steps import Compiled
+from backends.errors import BackendError
+
+
+class RemoteChangeSender:
+    """Sender of changes. ``context`` is written beside them."""
+
+    def __init__(self, journal: Journal | None, context: str = "", readonly: bool | str = False) -> None:
+        self._journal, self._context, self.readonly = journal, context, readonly
+
+    async def send(self, request: Request, engine: Engine, where: str = "", *, secret: str = "") -> Outcome:
+        """Compiles and sends a request to the engine of ``where``. ``secret`` is its standard input. The outcome holds
+        any failure; raises ``ReadOnly`` and ``OSError`` (the journal cannot be written: nothing was sent)."""
+        environment = CommandEnvironment(api_version=engine.api_version, read_input=lambda: secret.encode())
+        try:
+            compiled = await compile_request(request, engine, environment)
+            info = await engine.info()
+        except BackendError as error:
+            return Outcome(request, OutcomeState.REFUSED, str(error), error=error, hint=error.hint)
+        if not isinstance(compiled, Compiled):
+            return Outcome(request, OutcomeState.REFUSED, compiled[0].message, hint=compiled[0].instead)
+        context = ", ".join(filter(None, (self._context, where)))
+        return await send(
+            compiled,
+            engine,
+            journal=self._journal,
+            readonly=self.readonly,
+            reconnect=engine.connect,
+            entry=replace(new_entry(request, context, time.time()), engine=info.id),
+        )

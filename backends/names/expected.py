@@ -1,0 +1,129 @@
+"""Names that a container may use, by its networks and by what it is set to call; and what the swarm means by each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+
+from msgspec.structs import replace as changed
+
+from backends.faults.view import SETTLE_TIME, NetworkState
+from backends.model import RUNNING, STACK_LABEL, Key, Network, Service, ServiceNetwork
+from backends.state.mentions import MentionedHost, hosts, resolve_host
+from backends.state.relations import relations
+from backends.trace.ends import TraceEndpoint
+
+
+@dataclass(frozen=True, slots=True)
+class ExpectedAddresses:
+    """What a name stands for on one network."""
+
+    network: Network
+    virtual_ip: str = ""
+    tasks: Mapping[str, str] = field(default_factory=dict)
+    """Names of tasks, or of the container, by address: those that have run for a while."""
+    changing: Mapping[str, str] = field(default_factory=dict)
+    """The same for tasks that are starting, or have just begun or ended: a name may have them or not."""
+
+
+@dataclass(frozen=True, slots=True)
+class NameEntry:
+    """Service or container that a container may name, or a host that it names outside of the swarm."""
+
+    name: str
+    key: Key | None = None
+    """``None`` for a host outside of the swarm."""
+    aliases: tuple[str, ...] = ()
+    networks: tuple[ExpectedAddresses, ...] = ()
+    """Networks of both; none where they share no network."""
+    host: MentionedHost | None = None
+    """Where the container names it."""
+
+    @property
+    def query_names(self) -> tuple[str, ...]:
+        """All names for it, the one that the container uses first."""
+        used = (self.host.name,) if self.host is not None else ()
+        tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
+        return tuple(dict.fromkeys((*used, self.name, *self.aliases, *tasks)))
+
+
+def expected_names(
+    endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str], view: NetworkState
+) -> tuple[NameEntry, ...]:
+    """Returns what a container may name, what it does name first. ``environment`` is what its programs really have."""
+    entries = {one.name: one for one in _on_networks(endpoint, view)}
+    by_name = {name.lower(): one.name for one in entries.values() for name in (*one.aliases, one.name)}
+    networks = {network.name for network in view.snapshot.networks.values()}
+    caller = _caller(endpoint, own, environment)
+    for host in hosts(caller):
+        plain = host.name.lower().removeprefix("tasks.").removesuffix(".")
+        head, _, tail = plain.rpartition(".")
+        name = by_name.get(plain) or (by_name.get(head) if tail in networks else None)
+        if name is not None:
+            entries[name] = replace(entries[name], host=entries[name].host or host)
+        elif others := resolve_host(host.name, caller, view.snapshot):
+            for one in others:
+                entries.setdefault(one.name, NameEntry(one.name, one.key, host=host))
+        elif host.sure and plain != "localhost" and any(sign.isalpha() for sign in tail):
+            entries.setdefault(host.name, NameEntry(host.name, host=host))
+    return tuple(sorted(entries.values(), key=lambda one: one.host is None))
+
+
+def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
+    """Returns a service that calls as the container does: its labels are for others to read."""
+    env = tuple(f"{name}={value}" for name, value in environment.items())
+    if own is None:
+        return Service(id=endpoint.id, env=env, networks=tuple(ServiceNetwork(target=id) for id in endpoint.addresses))
+    return changed(own, env=(*own.env, *env), labels={STACK_LABEL: own.stack} if own.stack else {})
+
+
+def _on_networks(endpoint: TraceEndpoint, view: NetworkState) -> Iterable[NameEntry]:
+    """Returns the services and containers on the networks of a container, each once."""
+    entries: dict[Key, NameEntry] = {}
+    index = relations(view.snapshot)
+    for id in endpoint.addresses:
+        network = view.snapshot.networks.get(id)
+        if network is None or network.ingress or network.name == "bridge":
+            continue  # nobody has a name there
+        for service in index.services_on(network):
+            attached = (one for one in service.networks if one.target in (id, network.name))
+            aliases = next((one.aliases for one in attached), ())
+            _add(entries, service.name, service.key, aliases, expected_addresses(service, network, view))
+        for container in index.containers_in(network):
+            attachment = index.attachment(container, network)
+            if attachment is None or container.task_id or container.state not in RUNNING:
+                continue
+            addresses = ExpectedAddresses(network, tasks={attachment.ipv4: container.name} if attachment.ipv4 else {})
+            _add(entries, container.name, container.key, attachment.aliases, addresses)
+    return entries.values()
+
+
+def _add(
+    entries: dict[Key, NameEntry], name: str, key: Key, aliases: Iterable[str], addresses: ExpectedAddresses
+) -> None:
+    before = entries.get(key, NameEntry(name, key))
+    others = dict.fromkeys((*before.aliases, *(alias for alias in aliases if alias != name)))
+    entries[key] = replace(before, aliases=tuple(others), networks=(*before.networks, addresses))
+
+
+def expected_addresses(service: Service, network: Network, view: NetworkState) -> ExpectedAddresses:
+    """Returns what a service's name stands for on a network."""
+    virtual = next((one.address for one in service.virtual_ips if one.network_id == network.id), "")
+    settled = {address for task, address in view.settled(network) if task.service_id == service.id}
+    task_names = dict(_tasks(service, network, view))
+    return ExpectedAddresses(
+        network,
+        virtual.partition("/")[0] if service.endpoint_mode == "vip" else "",
+        {address: name for address, name in task_names.items() if address in settled},
+        {address: name for address, name in task_names.items() if address not in settled},
+    )
+
+
+def _tasks(service: Service, network: Network, view: NetworkState) -> Iterator[tuple[str, str]]:
+    """Yields address and name of the tasks on a network, those that have just ended first."""
+    index = relations(view.snapshot)
+    tasks = [one for one in index.tasks_of(service.id) if not one.is_over or view.age(one) < 2 * SETTLE_TIME]
+    for task in sorted(tasks, key=lambda one: not one.is_over):
+        for attachment in task.networks:
+            if attachment.network_id == network.id and attachment.addresses:
+                yield attachment.addresses[0].partition("/")[0], index.task_name(task)

@@ -1,0 +1,158 @@
+"""Asks the resolvers of containers for all names that they may use."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
+
+from backends.api import Cluster
+from backends.errors import BackendError
+from backends.faults.rules import faults
+from backends.faults.view import NetworkState, read
+from backends.inside import responses
+from backends.model import Key, Kind, Snapshot, Task
+from backends.names.compare import Comparer, NameComparison
+from backends.names.expected import NameEntry, expected_names
+from backends.state.relations import relations
+from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
+from backends.trace.evidence import MAX_REPLICAS
+
+#: Names that a node is asked for at the same time.
+_BATCH_SIZE = 50
+
+
+@dataclass(frozen=True, slots=True)
+class Sibling:
+    """Another replica, and what it was answered differently."""
+
+    endpoint: TraceEndpoint
+    differs: tuple[str, ...] = ()
+    problem: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class DnsReport:
+    """Answers to one container, and to the other replicas of its service."""
+
+    view: NetworkState
+    endpoint: TraceEndpoint | None = None
+    """``None`` where nothing runs."""
+    rows: tuple[NameComparison, ...] = ()
+    siblings: tuple[Sibling, ...] = ()
+    inside: responses.ContainerNetState | None = None
+    problem: str = ""
+    """Why it could not be asked."""
+    seconds: float = 0.0
+
+
+def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
+    """Returns an object, and the replicas to ask: its own first, then the others of its service."""
+    among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
+    if key.id not in among:
+        return TraceEnd("it"), ()  # it has gone
+    end = end_of(snapshot, key)
+    if end.service is None:
+        # A container in its node's network has a resolver of its own all the same.
+        return end, tuple(replace(endpoint, id=key.id) for endpoint in end.endpoints)
+    index = relations(snapshot)
+    ids = {index.task_name(task): task.container_id for task in index.tasks_of(end.service.id) if not task.is_over}
+    endpoints = {endpoint.name: endpoint for endpoint in (*end.endpoints, *end_of(snapshot, end.service.key).endpoints)}
+    return end, tuple(
+        replace(endpoint, id=endpoint.id or ids.get(endpoint.name, "")) for endpoint in endpoints.values()
+    )[:MAX_REPLICAS]
+
+
+def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
+    """Returns the nodes to look into: those of the replicas, and all that have a part in their networks."""
+    end, endpoints = replicas_of(snapshot, key)
+    tasks = (task for network in end.networks for task in relations(snapshot).tasks_in(network.id) if not task.is_over)
+    node_ids = dict.fromkeys((*(endpoint.node_id for endpoint in endpoints), *(task.node_id for task in tasks)))
+    down = {node.id for node in snapshot.nodes.values() if node.state == "down"}
+    return tuple(id for id in node_ids if id not in down and (id or not snapshot.nodes))
+
+
+async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
+    """Asks for all names that an object may use. Never raises ``BackendError``."""
+    started, snapshot = time.monotonic(), cluster.snapshot
+    end, endpoints = replicas_of(snapshot, key)
+    env_terms = {one.name for one in snapshot.services.values()} | {"://"}
+    env_terms |= {alias for one in snapshot.services.values() for network in one.networks for alias in network.aliases}
+    networks = [*end.networks, *(one for one in snapshot.networks.values() if one.ingress)]
+    view = await read(
+        cluster,
+        nodes_of(snapshot, key),
+        networks,
+        [(endpoint.node_id, endpoint.id) for endpoint in endpoints],
+        env_terms,
+    )
+    if not endpoints:
+        return DnsReport(view, problem=f"Nothing of {end.name} runs: there is nobody to ask.")
+    first, inside = endpoints[0], view.containers.get(endpoints[0].id)
+    entries = expected_names(first, end.service, inside.environment if inside is not None else {}, view)
+    results = await asyncio.gather(*(_resolve(cluster, endpoint, entries) for endpoint in endpoints))
+    problem = results[0] if isinstance(results[0], str) else ""
+    named: Mapping[str, responses.LookupResult] = results[0] if isinstance(results[0], dict) else {}
+
+    def compared(view: NetworkState) -> tuple[NameComparison, ...]:
+        entries = expected_names(first, end.service, inside.environment if inside is not None else {}, view)
+        return Comparer(view, end, first, faults(view)).compare(entries, named)
+
+    rows = compared(view)
+    if suspect_ids := [
+        row.entry.key.id for row in rows if row.fault is not None and row.entry.key and row.entry.networks
+    ]:
+        view = await _with_fresh_tasks(cluster, view, suspect_ids)
+        rows = compared(view)
+    return DnsReport(
+        view,
+        first,
+        rows,
+        tuple(_sibling(endpoint, named, theirs) for endpoint, theirs in zip(endpoints[1:], results[1:], strict=True)),
+        inside,
+        problem,
+        time.monotonic() - started,
+    )
+
+
+async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Collection[str]) -> NetworkState:
+    """Lists the tasks of services: they send no events, and one that was just replaced would count as a fault."""
+    try:
+        tasks = await cluster.engine.list(Kind.TASK, {"service": tuple(services)})
+    except BackendError:
+        return view
+    other_tasks = {id: one for id, one in cluster.snapshot.tasks.items() if one.service_id not in services}
+    snapshot = replace(cluster.snapshot, tasks=other_tasks | {one.id: one for one in tasks if isinstance(one, Task)})
+    return replace(view, snapshot=snapshot)
+
+
+async def _resolve(
+    cluster: Cluster, endpoint: TraceEndpoint, entries: Collection[NameEntry]
+) -> dict[str, responses.LookupResult] | str:
+    """Returns the answers by name, or why there are none."""
+    names = list(dict.fromkeys(name for one in entries for name in one.query_names))
+    results: dict[str, responses.LookupResult] = {}
+    try:
+        program = await cluster.inside.probe(endpoint.node_id)
+        for at in range(0, len(names), _BATCH_SIZE):
+            response = await program.request(
+                responses.LookupResults, "resolve", at=endpoint.id, names=names[at : at + _BATCH_SIZE]
+            )
+            results |= {one.name: one for one in response.named}
+    except BackendError as error:
+        return f"{error} {error.hint}".strip()
+    return results
+
+
+def _sibling(
+    endpoint: TraceEndpoint,
+    named: Mapping[str, responses.LookupResult],
+    theirs: Mapping[str, responses.LookupResult] | str,
+) -> Sibling:
+    if isinstance(theirs, str):
+        return Sibling(endpoint, problem=theirs)
+    differs = (
+        name for name, one in named.items() if name in theirs and set(theirs[name].addresses) != set(one.addresses)
+    )
+    return Sibling(endpoint, tuple(differs))

@@ -1,0 +1,80 @@
+"""What is behind a virtual address or a published port: the tasks, as the load balancer of each node has them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from backends.api import Cluster
+from backends.faults.view import NetworkState, balancer_of
+from backends.inside import responses
+from backends.names.compare import NameComparison
+from backends.names.expected import ExpectedAddresses, expected_addresses
+from backends.trace.evidence import SMALL
+
+#: What a node says of a target: all is well, or a few words about what is not.
+OK, CHANGING, UNLISTED, UNKNOWN = "ok", "changing", "not in its list", "not tried"
+
+
+@dataclass(frozen=True, slots=True)
+class BackendSet:
+    """Targets of one address or port."""
+
+    what: str
+    """``10.0.11.3``, or ``port 443``."""
+    key: str
+    """What load balancers call it; empty where calls go to the tasks themselves."""
+    addresses: ExpectedAddresses
+    nodes: tuple[str, ...]
+    """IDs of the nodes whose load balancer was read."""
+    pinged: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """Result of a packet, by node and address."""
+
+    def state(self, view: NetworkState, node_id: str, address: str) -> str:
+        """Returns whether a node has a target in its list and reaches it."""
+        balancer = view.balancers[node_id, self.addresses.network.id]
+        result = self.pinged.get((node_id, address), UNKNOWN)
+        if self.key and balancer.balances and address not in balancer.targets.get(self.key, ()):
+            return CHANGING if address in self.addresses.changing else UNLISTED
+        return CHANGING if result not in (OK, UNKNOWN) and address in self.addresses.changing else result
+
+
+def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
+    """Yields the address that a name leads to, then the ports that its service publishes on every node."""
+    addresses, key = row.addresses, row.entry.key
+    if addresses is not None and (addresses.tasks or addresses.changing):
+        yield BackendSet(
+            addresses.virtual_ip or row.entry.name, addresses.virtual_ip, addresses, _nodes(view, addresses)
+        )
+    service = view.snapshot.services.get(key.id) if key is not None else None
+    ingress = next((one for one in view.snapshot.networks.values() if one.ingress), None)
+    if service is not None and ingress is not None:
+        addresses = expected_addresses(service, ingress, view)
+        for port in service.ports:
+            if port.mode == "ingress" and port.published:
+                port_key = f"{port.published}/{port.protocol}"
+                yield BackendSet(f"port {port.published}", port_key, addresses, _nodes(view, addresses))
+
+
+def _nodes(view: NetworkState, addresses: ExpectedAddresses) -> tuple[str, ...]:
+    nodes = [node_id for node_id, network_id in view.balancers if network_id == addresses.network.id]
+    return tuple(sorted(nodes, key=view.name))
+
+
+async def ping_backends(cluster: Cluster, sets: Sequence[BackendSet]) -> dict[tuple[str, str], str]:
+    """Sends a small packet to each target, from the load balancer of each node; returns the results by both."""
+
+    async def ping_from(node_id: str, addresses: ExpectedAddresses) -> dict[tuple[str, str], str]:
+        to = [*addresses.tasks, *addresses.changing]
+        at = balancer_of(addresses.network)
+        response = await cluster.inside.request(
+            node_id, responses.PingResults, "ping", at=at, to=to, sizes=[SMALL], limit=1.0
+        )
+        return {(node_id, ping.host): ping.result for ping in (response.pinged if response is not None else ())}
+
+    per_network = {one.addresses.network.id: one for one in sets}.values()
+    results = await asyncio.gather(
+        *(ping_from(node_id, part.addresses) for part in per_network for node_id in part.nodes)
+    )
+    return {key: result for part in results for key, result in part.items()}

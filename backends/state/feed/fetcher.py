@@ -1,0 +1,275 @@
+"""Sends the agenda's questions to one engine and makes their answers known."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from itertools import pairwise
+
+from msgspec.structs import replace
+
+from backends.api import Engine
+from backends.errors import (
+    BackendError,
+    Disconnected,
+    NoQuorum,
+    NotFound,
+    NotManager,
+    PermissionRefused,
+    TimedOut,
+    Unreachable,
+    WrongEngine,
+)
+from backends.model import Container, Image, Kind, Network, Swarm, Value, Volume
+from backends.state.feed.agenda import Agenda
+from backends.state.feed.clock import YIELD_DELAY, Clock, clock_timeout
+from backends.state.feed.engine_status import EngineStatus
+from backends.state.feed.queries import EngineQuery
+from backends.state.fold.inputs import (
+    LOCAL_KINDS,
+    SWARM_KINDS,
+    Dirty,
+    Listing,
+    ManagerProblem,
+    NetworkInspected,
+    SwarmReceived,
+)
+from backends.state.manager_problems import NO_LEADER, NO_RESPONSE
+from backends.state.store import Store
+
+_log = logging.getLogger(__name__)
+
+#: Seconds by which an answer counts as older than its question: an engine records a change and reports it at about, not
+#: exactly, the same time.
+_MARGIN = 0.05
+#: Maximum of open questions about the swarm: without a leader each hangs, and the others of the engine's few threads
+#: must stay free for containers.
+_MAX_SWARM_QUERIES = 2
+#: Seconds for an answer about the swarm, and bytes a second of a large one over a slow link. An engine that waits for a
+#: leader would take more than twice as long to report that.
+_SWARM_TIMEOUT, _MIN_RATE = 8.0, 200_000.0
+
+#: Seconds for which a connection counts as slow after it was.
+_SLOW_FOR = 60.0
+#: Objects of a listing that are compared in one go.
+_FOLD_BATCH_SIZE = 250
+
+
+class Fetcher:
+    """Sender of one engine's questions. Records the engine's clock offset and the trouble of its swarm."""
+
+    def __init__(self, engine: Engine, store: Store, agenda: Agenda, clock: Clock, status: EngineStatus) -> None:
+        self._engine, self._store, self._agenda, self._clock = engine, store, agenda, clock
+        self.status = status
+        self._gate = asyncio.Semaphore(_MAX_SWARM_QUERIES)
+        self._in_flight: list[float] = []
+        """Start time of each open question."""
+        self.problem = ""
+        """Reason why some question is not answered although the engine is there; a sentence, or empty."""
+        self._problem_of: dict[Kind, str] = {}
+
+    def reset(self) -> None:
+        self._problem_of.clear()
+        self.problem = ""
+
+    @property
+    def longest_wait(self) -> float:
+        """Age in seconds of the oldest open question; 0 where none is open."""
+        return self._clock.monotonic() - min(self._in_flight) if self._in_flight else 0.0
+
+    async def fetch(self, fetch: EngineQuery) -> BackendError | None:
+        """Asks, and makes the answer known. Returns an error that may mean that the engine itself is gone: if it is
+        not, :meth:`unanswered` makes that known. Handles all others itself. Raises ``WrongEngine``."""
+        try:
+            await self._send_limited(fetch)
+        except WrongEngine:
+            raise
+        except NoQuorum:
+            self._record_swarm_problem(fetch, NO_LEADER)
+        except NotManager:
+            self._agenda.manager = False
+            self._agenda.on_failure(fetch, self._clock.monotonic())
+            # The engine itself reports its new role, and whether that lasts.
+            self._agenda.mark([Dirty(Kind.ENGINE, "whole")], self._store.snapshot, self._clock.monotonic())
+        except (TimedOut, Unreachable, Disconnected, PermissionRefused) as error:
+            return error
+        except NotFound as error:
+            if fetch.network:
+                # No endpoint is on this node, or the network was just removed, which its event reports.
+                self._agenda.on_response(fetch, self._clock.monotonic(), 0, 0)
+                return None
+            if fetch.scope is None or not fetch.scope.services:
+                self._record_failure(fetch, error)
+                return None
+            # The service of these tasks was removed meanwhile: the list of services reports that.
+            now = self._clock.monotonic()
+            self._agenda.on_failure(fetch, now)
+            self._agenda.mark([Dirty(Kind.SERVICE, "whole")], self._store.snapshot, now)
+        except BackendError as error:
+            _log.warning("%s does not answer %s: %s", self._engine.endpoint, fetch.kind.value, error.original)
+            self._record_failure(fetch, error)
+        else:
+            if self._problem_of.pop(fetch.kind, None) is not None:
+                self.problem = next(iter(self._problem_of.values()), "")
+        return None
+
+    def slow(self, since: float) -> None:
+        """Notes that the connection to the engine has been slow since then."""
+        self._agenda.slow_until = self._clock.monotonic() + _SLOW_FOR
+        self._engine.report_slow(since)
+
+    def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
+        """Notes that a question ended with ``error`` although the engine is there. A slow connection is reason enough,
+        and is reported separately."""
+        if self._clock.monotonic() < self._agenda.slow_until:
+            self._agenda.on_failure(query, self._clock.monotonic())
+            return
+        is_swarm_query = query.kind in SWARM_KINDS or query.kind in (Kind.SWARM, Kind.ENGINE)
+        if isinstance(error, TimedOut) and self._agenda.manager and is_swarm_query:
+            # Without a leader these hang, while the engine answers everything of its own.
+            self._record_swarm_problem(query, NO_RESPONSE)
+        else:
+            self._record_failure(query, error)
+
+    def _record_failure(self, query: EngineQuery, error: BackendError) -> None:
+        # An engine's message seldom names the question.
+        problem = f"{_describe_query(query)} cannot be read: {str(error).rstrip('.')}."
+        self._problem_of[query.kind] = self.problem = problem
+        self._agenda.on_failure(query, self._clock.monotonic())
+
+    def _record_swarm_problem(self, query: EngineQuery, text: str) -> None:
+        self._agenda.swarm_unavailable = True
+        self._agenda.on_failure(query, self._clock.monotonic())
+        # A timeout tells less than the error reported before.
+        if text != NO_RESPONSE or not self._store.snapshot.manager_problem:
+            self._store.apply([ManagerProblem(text)])
+
+    async def _send_limited(self, query: EngineQuery) -> None:
+        if query.kind is Kind.CONTAINER or query.kind in (Kind.VOLUME, Kind.IMAGE):
+            await self._send(query)
+            return
+        # All others may involve the managers.
+        async with self._gate:
+            limit = _SWARM_TIMEOUT + self._agenda.size_of(query.kind) / _MIN_RATE
+            try:
+                async with clock_timeout(self._clock, limit, lambda: self._engine.budget.transfer_seconds):
+                    await self._send(query)
+            except TimeoutError as error:
+                raise TimedOut(f"The engine does not list its {query.kind.value}s in time.") from error
+
+    async def _send(self, query: EngineQuery) -> None:
+        sent_at, at = self._clock.monotonic(), self.status.engine_time() - _MARGIN
+        before, alone = self._bytes(), not self._in_flight
+        self._in_flight.append(sent_at)
+        try:
+            if query.network:
+                await self._endpoints(query, at)
+            elif query.kind is Kind.ENGINE:
+                await self._engine_info()
+            elif query.kind is Kind.SWARM:
+                await self._swarm(at)
+            else:
+                await self._list(query, at, sent_at, before if alone else None)
+                return
+        finally:
+            self._in_flight.remove(sent_at)
+        self.status.mark_alive()
+        self._agenda.on_response(query, sent_at, 0, 1, self._clock.monotonic() - sent_at)
+
+    async def _list(self, query: EngineQuery, at: float, sent_at: float, bytes_before: int | None) -> None:
+        items = await self._engine.list(query.kind, query.filters)
+        self.status.mark_alive()
+        already_listed = query.kind in self._store.snapshot.listed
+        if query.scope is None and self.status.first_at is not None and not already_listed:
+            at = min(at, self.status.first_at)
+        authority = self._agenda.manager and not self._agenda.swarm_unavailable
+        if query.kind is Kind.NETWORK and query.scope is None and authority and self._lost_swarm(items):
+            # Without a leader a manager leaves the swarm's networks out without a word.
+            await self._engine_info()
+            authority = self._agenda.manager and not self._agenda.swarm_unavailable
+        size = self._bytes() - bytes_before if bytes_before is not None and len(self._in_flight) == 1 else 0
+        node_id = self.status.node_id if query.kind in LOCAL_KINDS else ""
+        took = self._clock.monotonic() - sent_at
+        changed = await self._fold(
+            Listing(query.kind, self._with_node_id(items), at, node_id, query.scope, authority=authority)
+        )
+        now, snapshot = self._clock.monotonic(), self._store.snapshot
+        self._agenda.on_response(query, sent_at, size, len(items), took)
+        if query.kind is Kind.SERVICE:
+            if already_listed:
+                # A changed count means that the tasks changed.
+                self._agenda.tasks.mark_dirty((i for i in changed if i in snapshot.services), now)
+            self._agenda.tasks.forget(snapshot.services)
+        elif query.kind is Kind.TASK:
+            tasks = snapshot.tasks
+            services = frozenset(tasks[i].service_id for i in changed if i in tasks)
+            if query.scope is None:
+                self._agenda.tasks.all_read(snapshot, sent_at)
+            else:
+                self._agenda.tasks.on_response(tuple(query.scope.services), size, services, now)
+
+    async def _fold(self, listing: Listing) -> list[str]:
+        """Makes an answer known; returns the IDs of what changed. A long one that has to be compared with what is known
+        is folded in parts, so that keys get their turn."""
+        kind, count = listing.kind, len(listing.items)
+        batched = listing.complete and kind is not Kind.TASK and kind in self._store.snapshot.listed
+        changed: list[str] = []
+        node_id = self.status.node_id
+        for start, stop in pairwise((0, *range(_FOLD_BATCH_SIZE, count if batched else 0, _FOLD_BATCH_SIZE), None)):
+            folded = self._store.apply([replace(listing, start=start, stop=stop)])
+            self._agenda.mark(folded.dirty, folded.snapshot, self._clock.monotonic())
+            changed += [key.id for key in folded.changes.keys if key.kind is kind]
+            if stop is not None:
+                await self._clock.sleep(YIELD_DELAY)
+            if self.status.node_id != node_id:
+                break  # it has left the swarm meanwhile, or joined one: the rest is of the past
+        return changed
+
+    def _lost_swarm(self, items: Sequence[Value]) -> bool:
+        had = any(n.is_swarm for n in self._store.snapshot.networks.values())
+        return had and not any(isinstance(n, Network) and n.is_swarm for n in items)
+
+    def _with_node_id(self, items: Sequence[Value]) -> Sequence[Value]:
+        """Sets the node of local objects; an engine that has just joined may not report it yet."""
+        node_id = self.status.node_id
+        first = next(iter(items), None)
+        if not isinstance(first, (Container, Volume, Image)) or first.node_id == node_id:
+            return items
+        return [replace(i, node_id=node_id) if isinstance(i, (Container, Volume, Image)) else i for i in items]
+
+    async def _endpoints(self, query: EngineQuery, at: float) -> None:
+        network = await self._engine.network(query.network)
+        if isinstance(network, Network):
+            self._store.apply([NetworkInspected(network, at, self.status.node_id)])
+
+    async def _engine_info(self) -> None:
+        info = await self._engine.info()
+        if self.status.may_be_stopping(info) and await self._engine.accepts_connections():
+            self.status.confirm_running()
+        old = self.status.node_id
+        folded = self._store.apply(self.status.on_info(info))
+        now = self._clock.monotonic()
+        self._agenda.mark(folded.dirty, self._store.snapshot, now)
+        if self.status.node_id != old:
+            local = [Dirty(kind, "whole", "", self.status.node_id) for kind in LOCAL_KINDS]
+            self._agenda.mark(local, self._store.snapshot, now)
+
+    async def _swarm(self, at: float) -> None:
+        swarm: Swarm = await self._engine.swarm()
+        inputs: list[SwarmReceived | ManagerProblem] = [SwarmReceived(swarm, at)]
+        if self._agenda.swarm_unavailable:
+            self._agenda.swarm_unavailable = False
+            self._agenda.recovered(self._clock.monotonic())
+            inputs.append(ManagerProblem(""))
+        self._store.apply(inputs)
+
+    def _bytes(self) -> int:
+        return self._engine.budget.bytes
+
+
+def _describe_query(query: EngineQuery) -> str:
+    if query.network:
+        return "The list of a network's endpoints"
+    named = {Kind.ENGINE: "The engine's info", Kind.SWARM: "The swarm's settings"}
+    return named.get(query.kind) or f"The list of {query.kind.value}s"

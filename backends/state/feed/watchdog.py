@@ -1,0 +1,121 @@
+"""Presence of one engine: whether it still answers, and what is reported until that is known."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import NamedTuple
+
+from backends.api import Engine
+from backends.errors import ApiError, BackendError, BadResponse, TimedOut
+from backends.state.feed.clock import Clock
+from backends.state.feed.engine_status import EngineStatus
+from backends.state.feed.fetcher import Fetcher
+
+#: Seconds without a sign of life after which an engine is pinged.
+IDLE_BEFORE_PING = 10.0
+#: The same while a question is open.
+BUSY_BEFORE_PING = 4.0
+#: Seconds for the answer: until the silence is reported, and then until the engine counts as gone.
+FIRST_PING_TIMEOUT, PING_TIMEOUT = 2.0, 5.0
+NOT_RESPONDING = "The engine does not answer just now."
+SLOW = "The connection to the engine is slow."
+#: Bytes over a shared connection within a few seconds that show an answer arriving in parts; keepalives alone are
+#: fewer.
+_MIN_PROGRESS_BYTES = 1000
+
+
+class _Received(NamedTuple):
+    """Amount of data received from an engine so far."""
+
+    read: int
+    """Bytes of complete answers, and of streams."""
+    parts: int
+    """Parts of answers."""
+    shared_bytes: int
+    """Bytes received over a shared connection, read or not."""
+
+    def more_than(self, before: _Received) -> bool:
+        """Tells whether anything arrived since, even a part of an answer."""
+        return self[:2] != before[:2] or self.shared_bytes - before.shared_bytes > _MIN_PROGRESS_BYTES
+
+
+class EngineWatchdog:
+    """Watchdog of one engine."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        clock: Clock,
+        status: EngineStatus,
+        fetcher: Fetcher,
+        on_change: Callable[[], None],
+        min_idle: Callable[[], float] = lambda: 0.0,
+    ) -> None:
+        """``changed`` is called when ``problem`` changes; ``aside`` is the minimum time for which an engine that is one
+        of many may be quiet: a cut connection is noticed in other ways, so this is for engines that hang."""
+        self._min_idle = min_idle
+        self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
+        self._on_change = on_change
+        self.problem = ""
+        """Sentence if it is silent, but not known to be gone yet, or if the connection is slow; else empty."""
+
+    def reset(self) -> None:
+        self.problem = ""
+
+    @property
+    def slow(self) -> bool:
+        """True if the connection was slow at the last ping."""
+        return self.problem == SLOW
+
+    def _received(self) -> _Received:
+        budget, shared = self._engine.budget, self._engine.shared
+        return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
+
+    async def ping(self, limit: float = PING_TIMEOUT) -> bool:
+        """Tells whether the engine itself answers within ``limit`` seconds, whatever its swarm does, or sends anything
+        else meanwhile. Where the connection has no room for the ping, it is enough that it stands: its owner reports
+        its end."""
+        sent_at, before = self._clock.monotonic(), self._received()
+        try:
+            async with asyncio.timeout(2 * limit):
+                await self._engine.call("GET", "/_ping", timeout=limit)
+        except (ApiError, BadResponse):
+            pass
+        except (BackendError, TimeoutError):
+            if self._received().more_than(before):
+                self._fetcher.slow(sent_at)
+                self._set_problem(SLOW)
+                return True
+            if self._engine.shared is None or not self._engine.shared.starved(sent_at):
+                return False
+        self._status.mark_alive()
+        self._set_problem("")
+        return True
+
+    async def watch(self) -> None:
+        """Pings the engine after a quiet time, since one that hangs ends no stream. Raises ``TimedOut`` when it is
+        gone."""
+        while True:
+            min_idle = self._min_idle()
+            await self._clock.sleep(max(BUSY_BEFORE_PING / 2, min_idle / 10))
+            idle = self._clock.monotonic() - self._status.last_seen
+            waited = self._fetcher.longest_wait
+            recently_active = idle < (BUSY_BEFORE_PING if waited else max(IDLE_BEFORE_PING, min_idle))
+            if recently_active and waited < BUSY_BEFORE_PING and not self.slow:
+                continue
+            if await self.ping(FIRST_PING_TIMEOUT):
+                continue
+            self._set_problem(NOT_RESPONDING)
+            if not await self.ping():
+                raise unresponsive_error()
+
+    def _set_problem(self, problem: str) -> None:
+        if problem != self.problem:
+            self.problem = problem
+            self._on_change()
+
+
+def unresponsive_error() -> TimedOut:
+    """Returns the error for an engine that does not answer."""
+    return TimedOut("The engine does not answer any more.", hint="It may hang, or the connection may be cut.")

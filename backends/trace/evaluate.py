@@ -1,0 +1,145 @@
+"""The report of a trace, from its evidence. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
+
+from backends.faults.fault import FaultCause
+from backends.faults.rules import faults
+from backends.state.relations import relations
+from backends.state.wording import listing, plural
+from backends.trace import client, names, network, outside, path, target
+from backends.trace.ends import TraceEndpoint
+from backends.trace.evidence import Evidence
+from backends.trace.pair import HopOutcome, Pair, failed, pairs_of
+from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
+
+#: Hops into a container, in the order of the way.
+_CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
+    network.check,
+    names.check,
+    path.check_virtual_ip,
+    target.check_task,
+    path.check_node,
+    path.check_gossip,
+    path.check_vxlan,
+    path.check_size,
+    target.check_port,
+    target.check_listener,
+    client.check,
+)
+#: Milliseconds for a packet there and back from which on it is said to be slow.
+_SLOW = 100.0
+_BETWEEN_NODES = frozenset(
+    {
+        FaultCause.VXLAN_BLOCKED,
+        FaultCause.GOSSIP_BLOCKED,
+        FaultCause.MTU,
+        FaultCause.ENCRYPTION,
+        FaultCause.NODE_ADDRESS,
+    }
+)
+
+
+def report(evidence: Evidence) -> TraceReport:
+    """Judges all ways, and tells of the worst."""
+    checks = outside.checks_for(evidence) or _CONTAINER_CHECKS
+    paths = [_evaluate_path(pair, checks) for pair in pairs_of(evidence)]
+    paths = paths or [_not_running(evidence)]
+    causes = Counter(one.fault.cause for one in paths if one.fault is not None)
+    order = {TraceVerdict.BLOCKED: 0, TraceVerdict.UNKNOWN: 1, TraceVerdict.REACHED: 2}
+    paths.sort(key=lambda one: (order[one.verdict], -causes[one.fault.cause] if one.fault is not None else 0))
+    port = f":{listing([str(port) for port in evidence.ports])}" if evidence.ports else ""
+    name = f"{evidence.target.name}{port}{'/udp' if evidence.protocol == 'udp' else ''}"
+    draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.access.values()))
+    return replace(draft, message=_summary(draft), also=_also(draft, evidence))
+
+
+def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
+    """Goes along one way. What lies behind a failed hop is unknown, never failed; so is all behind a dead node."""
+    hops: list[TraceHop] = []
+    root_fault = path.unreachable_node_fault(pair)
+    for check in checks:
+        hop, fault = check(pair)
+        if root_fault is not None and hop.result is HopResult.FAIL and fault != root_fault:
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, "follows from the failed hop", (hop.evidence,))
+        elif fault is not None:
+            root_fault = fault
+        hops.append(hop)
+    return TracedPath(pair.a.name, pair.to, tuple(hops), root_fault)
+
+
+def _not_running(evidence: Evidence) -> TracedPath:
+    """Returns why there is nobody to try it from."""
+    pair = Pair(
+        replace(evidence, target=evidence.source),
+        TraceEndpoint(evidence.source.name, ""),
+        None,
+        0,
+        faults(evidence.view),
+    )
+    fault = network.without_subnet(pair)
+    hop, fault = failed(network.NETWORK, fault) if fault is not None else target.check_task(pair)
+    return TracedPath(evidence.source.name, evidence.target.name, (hop,), fault)
+
+
+def _summary(draft: TraceReport) -> str:
+    fault, first = draft.fault, draft.first
+    if fault is not None:
+        return fault.message
+    if draft.verdict is TraceVerdict.REACHED:
+        replicas = (
+            f", from all {plural(len({one.source for one in draft.paths}), 'replica')}" if len(draft.paths) > 1 else ""
+        )
+        slow = max((hop.ms for one in draft.paths for hop in one.hops if hop.name == path.VXLAN), default=0.0)
+        delay = f", slowly: an answer takes {slow:.0f} ms" if slow > _SLOW else ""
+        return f"{draft.source} reaches {draft.target}{replicas}{delay}."
+    untested = [hop.name for hop in first.hops if hop.result is HopResult.UNKNOWN]
+    return f"Whether {draft.source} reaches {draft.target} is not known: {listing(untested)} could not be tested."
+
+
+def _also(draft: TraceReport, evidence: Evidence) -> str:
+    """Tells what else suffers, and which ways are well: that narrows it down."""
+    fault = draft.fault
+    if fault is None:
+        return ""
+    affected = sorted({one.source for one in draft.paths if one.fault is not None and one.fault.cause is fault.cause})
+    working = sorted(
+        {one.source for one in draft.paths if one.verdict is TraceVerdict.REACHED} - {draft.first.source, *affected}
+    )
+    parts = []
+    if fault.cause in _BETWEEN_NODES and (others := _between(evidence, draft.first)):
+        parts.append(f"between the same nodes: {listing(others)}")
+    if len(affected) > 1:
+        parts.append(f"{listing(affected)} have the same")
+    working += [label for label, reaches in evidence.elsewhere.items() if reaches]
+    if working:
+        parts.append(f"{listing(working)} {'reaches' if len(working) == 1 else 'reach'} it")
+    elif evidence.elsewhere:
+        parts.append(f"{listing(list(evidence.elsewhere))} cannot reach it either")
+    return "; ".join(parts)
+
+
+def _between(evidence: Evidence, first: TracedPath) -> list[str]:
+    """Returns other services that talk over the same two nodes."""
+    index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
+    source_node = next(
+        (endpoint.node_id for endpoint in evidence.source.endpoints if endpoint.name == first.source), ""
+    )
+    target_node = next(
+        (endpoint.node_id for endpoint in evidence.target.endpoints if first.target.startswith(endpoint.name)), ""
+    )
+    running = [
+        {task.service_id for task in index.tasks_on(node) if task.state == "running" and task.service_id}
+        for node in (source_node, target_node)
+    ]
+    own = {end.service.id for end in (evidence.source, evidence.target) if end.service is not None}
+    links = []
+    for id in sorted(running[0] - own, key=lambda id: snapshot.services[id].name if id in snapshot.services else id):
+        service = snapshot.services.get(id)
+        others = [one.service.name for one in index.reaches(service) if one.service.id in running[1]] if service else []
+        if service is not None and others:
+            links.append(f"{service.name} to {others[0]}")
+    return links

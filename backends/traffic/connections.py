@@ -1,0 +1,212 @@
+"""What the node watchers have read of sockets, by node and container."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+from functools import lru_cache
+from ipaddress import ip_address
+
+from backends.model import LinkState, Snapshot
+from backends.network_survey import skip_reason
+from backends.state.grouping import Memo
+from backends.traffic.flow import NO_RESPONSE_YET, ListeningPort, Traffic
+from backends.traffic.names import OutsideNames
+from backends.traffic.owners import Owners
+from backends.traffic.pairing import ContainerSockets, Lifetime, SocketPair, pair
+from backends.watcher.reports import Hello, SocketChanges, TrafficReport
+
+#: Seconds for which closed connections are remembered.
+RECENT = 300.0
+#: Closed connections that are remembered at most; the oldest go first.
+MAX_CLOSED = 50_000
+#: Seconds for which the kernel keeps closed connections: what came and went in a longer pause was seen by nobody.
+_TIME_WAIT_SECONDS = 60.0
+#: Seconds between two looks for what is too old.
+_PURGE_INTERVAL = 10.0
+#: First of the ports that callers get: with UDP, who has one may only wait for an answer.
+_EPHEMERAL = 32768
+_TIME_WAIT = 6
+
+
+class ConnectionTable:
+    """Connections of the last minutes; with ``names`` outside addresses are shown by name."""
+
+    def __init__(self, names: OutsideNames | None = None) -> None:
+        self.names = names
+        self._tables: dict[tuple[str, str], ContainerSockets] = {}
+        self._orders: dict[str, str] = {}
+        """Byte order of each node's addresses."""
+        self._since: dict[str, float] = {}
+        """When each node that is read began to be, without a pause."""
+        self._read: dict[str, float] = {}
+        """When each node was last read."""
+        self._problems: dict[str, str] = {}
+        self._counted: deque[tuple[float, int, int]] = deque()
+        """(time, opened, accepted) of TCP connections that the kernels counted between two reports."""
+        self._revision = 0
+        self._latest = self._purged_at = 0.0
+        self._cache: tuple[Memo[Traffic], Memo[Traffic]] = (Memo(), Memo())
+
+    def start_node(self, node_id: str, hello: Hello) -> None:
+        """Notes what will read a node, and what it cannot see there."""
+        self._orders[node_id] = hello.order
+        self._problems.pop(node_id, None)
+        if hello.by != "python":
+            self._problems[node_id] = "connections are read with Python: install python3 there"
+        elif hello.hidden:
+            self._problems[node_id] = "its /proc hides the processes of others (hidepid): connect as root"
+
+    def add_report(self, node_id: str, report: TrafficReport, now: float) -> None:
+        """Adds a report; ``now`` is in seconds since the epoch."""
+        last = self._read.get(node_id, now)
+        paused = now - last > _TIME_WAIT_SECONDS + report.every
+        if paused:
+            self._since.pop(node_id, None)
+        if not report.more:
+            self._since.setdefault(node_id, now)
+            self._read[node_id] = now
+        opened = accepted = 0
+        for id, sockets in report.changed.items():
+            table, since = self._tables.get((node_id, id)), now
+            if table is None:
+                table, since = self._tables.setdefault((node_id, id), ContainerSockets()), 0.0
+            elif id and not paused and sockets.accepted >= table.accepted:  # else it was started anew
+                opened += sockets.opened - sockets.failed - table.opened
+                accepted += sockets.accepted - table.accepted
+            table.opened, table.accepted, table.ended = sockets.opened - sockets.failed, sockets.accepted, False
+            _update(table, sockets, self._orders.get(node_id, "little"), since, now, last if paused else now)
+        if opened or accepted:
+            self._counted.append((now, opened, accepted))
+        for id in report.gone:
+            if table := self._tables.get((node_id, id)):
+                table.close(now)
+                table.ended = True
+        self._latest = now
+        self._revision += 1
+        if now > self._purged_at + _PURGE_INTERVAL:
+            self._purge(now)
+
+    def lost(self, node_id: str, problem: str = "") -> None:
+        """Notes that a node is not read any more: what was open there may have gone. ``problem`` is a part of a
+        sentence; without one the node has left."""
+        for (table_node, _), table in self._tables.items():
+            if table_node == node_id:
+                table.close(self._latest, unread=True)
+                table.ended = True  # until it is told of again
+        self._since.pop(node_id, None)
+        if problem:
+            self._problems[node_id] = problem
+        else:
+            self._problems.pop(node_id, None)
+        self._revision += 1
+
+    def resume(self, now: float) -> None:
+        """Notes that nodes are read from now on: nobody knows what was in a long pause before."""
+        if now - self._latest > _TIME_WAIT_SECONDS:
+            self._since.clear()
+            self._revision += 1
+
+    def awaits(self, node_id: str) -> bool:
+        """Tells whether a node has yet to be read, or to be known as one that cannot be."""
+        return node_id not in self._since and node_id not in self._problems
+
+    def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:
+        """Who talks to whom now, by service and plain container; with ``tasks`` by task."""
+        s = snapshot
+        inputs = (s.tasks, s.containers, s.services, s.networks, s.nodes, s.links, s.engine)
+        revision = self._revision + (self.names.resolved_count if self.names else 0)
+        return self._cache[tasks].get(inputs, lambda: self._compute(s, now, tasks), revision)
+
+    def _compute(self, snapshot: Snapshot, now: float, tasks: bool) -> Traffic:
+        owners = Owners(snapshot, tasks=tasks, name_of=self.names.of if self.names else str)
+        pairing = pair(self._tables, owners, now - RECENT)
+        counted = [one for one in self._counted if one[0] >= now - RECENT]
+        opened = sum(one[1] for one in counted) - pairing.opened
+        accepted = sum(one[2] for one in counted) - pairing.accepted
+        listeners = [
+            ListeningPort(container=member.key, port=port, protocol=protocol, addresses=tuple(sorted(addresses)))
+            for (node_id, id), table in self._tables.items()
+            if id and (member := owners.member(node_id, id))
+            for (protocol, port), addresses in sorted(table.listens.items())
+        ]
+        # Whoever called before that is forgotten: nobody can be said not to have called for longer.
+        since = max(now - RECENT, *self._since.values()) if self._since else 0.0
+        return Traffic(
+            since=since,
+            flows=pairing.flows,
+            listeners=tuple(listeners),
+            # A connection between containers was counted at both.
+            unattributed=max(pairing.unattributed, opened, accepted),
+            missing=tuple(self._missing(snapshot, owners)),
+        )
+
+    def _missing(self, snapshot: Snapshot, owners: Owners) -> Iterator[tuple[str, str]]:
+        nameless = {
+            node_id
+            for (node_id, id), table in self._tables.items()
+            if table.ends and id and not owners.member(node_id, id)
+        }
+        for node in snapshot.nodes.values():
+            link = snapshot.links.get(node.id)
+            if self.awaits(node.id):
+                yield node.id, skip_reason(node, snapshot) or NO_RESPONSE_YET
+            elif link is not None and link.state is LinkState.DENIED and node.id in nameless - self._problems.keys():
+                # Tasks name the containers of services all the same.
+                yield node.id, f"some of its containers are not known. {link.problem} {link.hint}".strip()
+        yield from self._problems.items()
+
+    def _purge(self, now: float) -> None:
+        """Forgets what was closed long ago; of too many connections the oldest."""
+        self._purged_at, oldest = now, now - RECENT
+        closed = [life.closed for table in self._tables.values() for life in table.ends.values() if life.closed]
+        if len(closed) > MAX_CLOSED:
+            oldest = max(oldest, sorted(closed)[-MAX_CLOSED])
+        for key, table in list(self._tables.items()):
+            for end in [end for end, life in table.ends.items() if 0 < life.closed < oldest]:
+                del table.ends[end]
+            if table.ended and not table.ends:
+                del self._tables[key]
+        while self._counted and self._counted[0][0] < now - RECENT:
+            self._counted.popleft()
+
+
+def _update(
+    table: ContainerSockets, sockets: SocketChanges, order: str, since: float, now: float, closed_at: float
+) -> None:
+    """Takes over what changed in the sockets of a container; ``left`` is when those that have gone were closed."""
+    if sockets.listens is not None:
+        table.listens = {}
+        for protocol, text in sockets.listens:
+            address, port = _socket(text, order)
+            if protocol == "tcp" or port < _EPHEMERAL:
+                table.listens.setdefault((protocol, port), set()).add(address)
+        table.served |= table.listens.keys()
+    for protocol, local, remote, state in sockets.new:
+        end = SocketPair(protocol, *_socket(local, order), *_socket(remote, order))
+        life = table.ends.get(end)
+        if life is None:
+            life = Lifetime(since)
+            table.calls += protocol == "tcp" and (protocol, end.local_port) not in table.served
+        table.ends[end] = Lifetime(life.since, now if state == _TIME_WAIT else 0.0)
+    for protocol, local, remote in sockets.gone:
+        end = SocketPair(protocol, *_socket(local, order), *_socket(remote, order))
+        if (life := table.ends.get(end)) and not life.closed:
+            table.ends[end] = Lifetime(life.since, closed_at)
+
+
+def _socket(text: str, order: str) -> tuple[str, int]:
+    """Reads ``0100007F:0050``, as the kernel writes 127.0.0.1:80."""
+    address, _, port = text.partition(":")
+    return _address(address, order), int(port, 16)
+
+
+@lru_cache(maxsize=16384)
+def _address(text: str, order: str) -> str:
+    """Reads an address, of which each 32 bits are a number of the node."""
+    data = bytes.fromhex(text)
+    if order == "little":
+        data = b"".join(data[at : at + 4][::-1] for at in range(0, len(data), 4))
+    if len(data) == 16 and data.startswith(bytes(10) + b"\xff\xff"):
+        data = data[12:]  # IPv4 in IPv6
+    return str(ip_address(data))

@@ -1,0 +1,72 @@
+"""The user's own commands: programs of this machine, run for a row with its fields as arguments."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from backends.model import Key, Snapshot
+from tui.actions.objects import get, name_of
+from tui.actions.spec import ActionContext, ActionSpec
+from tui.actions.views import VIEWS
+
+_FIELD = re.compile(r"\{(\w+)\}")
+#: Fields of a row that an argument may name as ``{name}``.
+FIELDS: Mapping[str, Callable[[Snapshot, Key, Any], str]] = {
+    "name": lambda snapshot, key, _: name_of(snapshot, key),
+    "id": lambda _, key, __: key.id.rpartition("/")[2],
+    "kind": lambda _, key, __: key.kind.value,
+    "node": lambda snapshot, _, row: snapshot.node_name(getattr(row, "node_id", "") or snapshot.node_id),
+    "image": lambda _, __, row: str(getattr(row, "image", "")),
+    "service": lambda _, __, row: str(getattr(row, "service_name", "")),
+    "stack": lambda _, __, row: str(getattr(row, "stack", "")),
+    "address": lambda _, __, row: str(getattr(row, "address", "")),
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CustomCommand:
+    """A command as the configuration has it. Implements an action's ``run``."""
+
+    name: str
+    run: tuple[str, ...]
+    """The program and its arguments, each one word whatever a field has in it. No shell reads them."""
+    title: str = ""
+    key: str = ""
+    where: tuple[str, ...] = ("containers",)
+    """Lists whose rows it is for."""
+    ask: bool = False
+    changes: bool = True
+    """Whether a read-only session refuses it."""
+
+    def __call__(self, context: ActionContext) -> None:
+        context.ui.prompt("own-command", *context.targets[:1], label=self.name)
+
+    def argv(self, snapshot: Snapshot, key: Key) -> tuple[str, ...]:
+        """The program and its arguments for a row."""
+        row = get(snapshot, key)
+        return tuple(_FIELD.sub(lambda match: FIELDS[match[1]](snapshot, key, row), word) for word in self.run)
+
+
+def unknown_field(word: str) -> str:
+    """The first field of an argument that no row has; empty where all are known."""
+    return next((name for name in _FIELD.findall(word) if name not in FIELDS), "")
+
+
+def custom_actions(commands: Mapping[str, CustomCommand]) -> Iterator[ActionSpec]:
+    """Each command as an action, with a word at ``:`` too."""
+    for name, command in commands.items():
+        yield ActionSpec(
+            id=f"own.{name}",
+            title=command.title or name,
+            help=f"Runs {command.run[0]}, a command of your configuration.",
+            kinds=frozenset(kind for view in command.where for kind in VIEWS[view].kinds),
+            views=frozenset(command.where),
+            verb=name,
+            arguments="[NAME]",
+            footer=12,
+            changes=command.changes,
+            run=command,
+        )

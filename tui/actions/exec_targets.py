@@ -1,0 +1,188 @@
+"""Containers of an object that a shell can be opened in, on this node and on others that can be reached."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
+from backends.state.relations import relations
+from backends.state.wording import listing
+from tui.actions.objects import is_connected, name_of
+from tui.details.container import container_name
+
+#: Kinds that have containers.
+EXEC_KINDS = frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE})
+#: The healthy first; a container without a health check has the empty word.
+_HEALTH_ORDER = ("healthy", "", "starting", "unhealthy")
+
+
+class ExecTarget(Struct, frozen=True):
+    """Container that a shell can be opened in."""
+
+    key: Key
+    """The container's; its task's where the container is not listed yet."""
+    name: str
+    """Short name: ``webapp1.2``."""
+    node_id: str = ""
+    health: str = ""
+    """``healthy``, ``starting``, ``unhealthy``; empty where there is no health check, or it is not known."""
+    slot: int = 0
+    address: str = ""
+    """On the network it is found by, without prefix length; empty where it is not known."""
+    task_id: str = ""
+    """Task of a swarm's container: the same before and after the container was listed."""
+
+    def is_same(self, other: ExecTarget) -> bool:
+        """Tells whether both are the same container; a new one with the same name is not."""
+        return self.key == other.key or (self.task_id != "" and self.task_id == other.task_id)
+
+
+def exec_targets(
+    snapshot: Snapshot, key: Key, *, can_connect: bool, needs: str = "this needs"
+) -> tuple[ExecTarget, ...] | str:
+    """All containers that ``key`` means, the best first: the healthy ones, then this engine's. ``reaching`` says
+    that other nodes are connected to on demand. A sentence part where there is none, which says where it runs, or
+    what ``needs`` a running one."""
+    name = name_of(snapshot, key)
+    match key.kind:
+        case Kind.CONTAINER:
+            container = snapshot.containers.get(key.id)
+            target = (
+                f"{name} is gone" if container is None else _of_container(snapshot, container, name, can_connect, needs)
+            )
+        case Kind.TASK:
+            target = _of_task(snapshot, key, name, can_connect, needs)
+        case Kind.SERVICE:
+            return _of_service(snapshot, key, name, can_connect)
+        case _:
+            return f"a {key.kind.value} has no shell; containers, tasks, services and nodes do"
+    return target if isinstance(target, str) else (target,)
+
+
+def skipped_replicas(
+    snapshot: Snapshot, key: Key, targets: Sequence[ExecTarget], *, can_connect: bool
+) -> tuple[str, ...]:
+    """Replicas of a service that run but are not among ``found``, each with the reason as a sentence part."""
+    if key.kind is not Kind.SERVICE:
+        return ()
+    related = relations(snapshot)
+    target_ids = {target.key.id for target in targets}
+    rows: list[str] = []
+    for task in related.tasks_of(key.id):
+        if task.state != "running" or task.desired_state in ("shutdown", "remove"):
+            continue
+        if task.id not in target_ids and task.container_id not in target_ids:
+            why = exec_targets(snapshot, task.key, can_connect=can_connect)
+            rows.append(why if isinstance(why, str) else related.task_name(task))
+    return tuple(sorted(rows))
+
+
+def tasks_unlisted(snapshot: Snapshot, key: Key) -> bool:
+    """Tells whether the tasks of a service have not been listed yet, so that its nodes are unknown."""
+    service = snapshot.services.get(key.id) if key.kind is Kind.SERVICE else None
+    return service is not None and Kind.TASK not in snapshot.listed and key.id not in snapshot.tasks_of
+
+
+def unreachable_reason(snapshot: Snapshot, node_id: str, can_connect: bool) -> str:
+    """Why the engine of a node cannot be asked now; empty where it can, or may be once it is connected."""
+    if is_connected(snapshot, node_id):
+        return ""
+    name = snapshot.node_name(node_id)
+    link = snapshot.links.get(node_id)
+    if not can_connect:
+        reason = link.problem.removesuffix(".") if link is not None else ""
+        return f"{name}, which is not reached from here" + (f": {reason}" if reason else "")
+    if link is None or link.state is LinkState.CONNECTING:
+        return ""
+    problem = link.problem.removesuffix(".") or "it does not answer"
+    return f"{name}, which is not reached: {problem}"
+
+
+def _of_container(
+    snapshot: Snapshot, container: Container, name: str, can_connect: bool, needs: str = "this needs"
+) -> ExecTarget | str:
+    why = unreachable_reason(snapshot, container.node_id, can_connect)
+    if why:
+        return f"{name} runs on {why}"
+    if container.state != "running":
+        return f"{name} is {container.state}; {needs} a running one"
+    task = relations(snapshot).task_of(container)
+    return _exec_target(snapshot, task, container, name)
+
+
+def _of_task(snapshot: Snapshot, key: Key, name: str, can_connect: bool, needs: str = "this needs") -> ExecTarget | str:
+    task = snapshot.tasks.get(key.id)
+    if task is None:
+        return f"{name} is gone"
+    if task.is_over or not task.container_id:
+        return f"{name} is {task.state}; {needs} a running one"
+    container = relations(snapshot).container_of(task)
+    if container is not None:
+        return _of_container(snapshot, container, name, can_connect, needs)
+    why = unreachable_reason(snapshot, task.node_id, can_connect)
+    if why:
+        return f"{name} runs on {why}"
+    if task.state != "running":
+        return f"{name} is {task.state}; {needs} a running one"
+    return _exec_target(snapshot, task, None, name)
+
+
+def _of_service(snapshot: Snapshot, key: Key, name: str, can_connect: bool) -> tuple[ExecTarget, ...] | str:
+    service = snapshot.services.get(key.id)
+    if service is None:
+        return f"{name} is gone"
+    related = relations(snapshot)
+    targets: dict[str, ExecTarget] = {}
+    for container in related.containers_of(key.id):
+        target = _of_container(snapshot, container, container_name(container, snapshot), can_connect)
+        if isinstance(target, ExecTarget):
+            task = related.task_of(container)
+            targets[container.id] = (
+                target if task is None else _exec_target(snapshot, task, container, related.task_name(task))
+            )
+    unreachable: set[str] = set()
+    for task in related.tasks_of(key.id):
+        if task.state != "running" or task.desired_state in ("shutdown", "remove") or task.container_id in targets:
+            continue
+        target = _of_task(snapshot, task.key, related.task_name(task), can_connect)
+        if isinstance(target, ExecTarget):
+            targets[task.container_id] = target
+        elif task.node_id and not is_connected(snapshot, task.node_id):
+            unreachable.add(task.node_id)
+    if targets:
+        return tuple(sorted(targets.values(), key=lambda one: _rank(snapshot, one)))
+    if unreachable:
+        if len(unreachable) == 1:
+            return f"{name} runs on {unreachable_reason(snapshot, unreachable.pop(), False)}"
+        where = listing(sorted(snapshot.node_name(node_id) for node_id in unreachable))
+        return f"{name} runs on {where}, which are not reached from here"
+    if service.running and tasks_unlisted(snapshot, key):
+        return f"the tasks of {name} are not listed yet; select it in Services and try again"
+    if service.running:
+        return f"{name} has no replica on a node that is reached from here"
+    return f"no replica of {name} runs"
+
+
+def _exec_target(snapshot: Snapshot, task: Task | None, container: Container | None, name: str) -> ExecTarget:
+    addresses = [a.addresses[0] for a in task.networks if a.addresses and a.network_name != "ingress"] if task else []
+    if not addresses and container is not None:
+        addresses = [a.ipv4 for a in container.networks if a.ipv4]
+    return ExecTarget(
+        key=container.key if container is not None else task.key if task is not None else Key(Kind.TASK, ""),
+        name=name,
+        node_id=container.node_id if container is not None else task.node_id if task is not None else "",
+        health=container.health if container is not None else "",
+        slot=task.slot if task is not None else 0,
+        address=addresses[0].partition("/")[0] if addresses else "",
+        task_id=task.id if task is not None else "",
+    )
+
+
+def _rank(snapshot: Snapshot, target: ExecTarget) -> tuple[int, bool, bool, int, str, str]:
+    health = _HEALTH_ORDER.index(target.health) if target.health in _HEALTH_ORDER else len(_HEALTH_ORDER)
+    link = snapshot.links.get(target.node_id)
+    connected = is_connected(snapshot, target.node_id) or (link is not None and link.state is LinkState.LIVE)
+    local = target.node_id in ("", snapshot.node_id)
+    return (health, not local, not connected, target.slot, target.name, target.key.id)

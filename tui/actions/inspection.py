@@ -1,0 +1,267 @@
+"""Looking closer: describe, YAML and JSON, logs, copy; and the keys of those pages."""
+
+from __future__ import annotations
+
+from backends.model import Key, Kind, Snapshot, Task
+from backends.state.relations import relations
+from tui.actions.copying import COPIES, copy_text
+from tui.actions.handlers import Calls, page_action
+from tui.actions.objects import name_of
+from tui.actions.opening import GoTo, scope_with
+from tui.actions.spec import ActionContext, ActionSpec, Applies
+from tui.actions.views import LIST_IDS, PAGE_IDS, TEXT_IDS
+from tui.details.task import slot_mates
+from tui.locations import Location
+
+#: Kinds that can be inspected.
+INSPECTED = frozenset(Kind) - {Kind.STACK, Kind.PROJECT, Kind.SWARM, Kind.ENGINE}
+#: Logs that are followed at once, at most.
+_MAX_LOGS = 60
+
+
+def _logs(context: ActionContext) -> None:
+    first, *more = context.targets
+    if len(more) >= _MAX_LOGS:
+        context.ui.show_message(f"{_MAX_LOGS} logs can be followed at once; {len(more) + 1} rows are marked.", bad=True)
+        return
+    context.ui.go(Location("logs", scope_with(context.location, first), also=tuple(more)))
+
+
+def _json(context: ActionContext) -> None:
+    if context.target is not None:
+        context.ui.go(Location("yaml", scope_with(context.location, context.target), argument="json"))
+
+
+def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
+    """The task whose log tells why: of a task the one that was in its slot before, of a service the one that
+    ended last. A sentence where none is known."""
+    name = name_of(snapshot, key)
+    if key.kind is Kind.TASK:
+        task = snapshot.tasks.get(key.id)
+        if task is None:
+            return f"{name} is gone"
+        same = [other for other in slot_mates(task, snapshot) if (other.created or 0.0) < (task.created or 0.0)]
+    else:
+        same = [task for task in relations(snapshot).tasks_of(key.id) if task.is_over]
+        if not same and Kind.TASK not in snapshot.listed and key.id not in snapshot.tasks_of:
+            return f"the tasks of {name} are still loading; enter shows them"
+    ran = [task for task in same if task.container_id]
+    if ran:
+        return max(ran, key=lambda task: (task.since or 0.0, task.created or 0.0))
+    return f"no task before {name} ran" if key.kind is Kind.TASK else f"no task of {name} has ended"
+
+
+def _has_previous(context: ActionContext) -> Applies:
+    task = previous_task(context.snapshot, context.target) if context.target else ""
+    return task if isinstance(task, str) else True
+
+
+def _previous(context: ActionContext) -> None:
+    task = previous_task(context.snapshot, context.target) if context.target else ""
+    if isinstance(task, Task):
+        context.ui.go(Location("logs", scope_with(context.location, task.key)))
+    else:
+        context.ui.show_message(task, bad=True)
+
+
+def _copy(context: ActionContext) -> None:
+    what = context.arguments[0] if context.arguments else "name"
+    if what not in COPIES:
+        context.ui.show_message(f":copy takes one of {', '.join(COPIES)}.", bad=True)
+        return
+    texts = [copy_text(key, context.snapshot, what) for key in context.targets]
+    several = f"{len(texts)} lines" if len(texts) > 1 else texts[0] if texts else ""
+    context.ui.copy("\n".join(texts), several)
+
+
+INSPECTION: tuple[ActionSpec, ...] = (
+    ActionSpec(
+        id="logs",
+        title="logs",
+        help="Follows the log; of a service, the logs of all its tasks.",
+        keys=("l",),
+        kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE}),
+        several=True,
+        views=LIST_IDS | {"describe", "yaml", "why"},
+        verb="logs",
+        aliases=("log",),
+        arguments="[NAME]",
+        footer=3,
+        run=_logs,
+    ),
+    ActionSpec(
+        id="logs.stack",
+        title="logs",
+        help="Follows the logs of all its services or containers in one.",
+        keys=("l",),
+        kinds=frozenset({Kind.STACK, Kind.PROJECT}),
+        several=True,
+        views=LIST_IDS | {"describe"},
+        verb="logs",
+        arguments="[NAME]",
+        footer=3,
+        low_priority=True,
+        run=_logs,
+    ),
+    ActionSpec(
+        id="logs.previous",
+        title="previous logs",
+        help="Shows the log of the previous task: why it ended.",
+        keys=("p",),
+        kinds=frozenset({Kind.TASK, Kind.SERVICE}),
+        views=LIST_IDS | {"describe", "yaml", "logs"},
+        verb="previous",
+        arguments="[NAME]",
+        footer=7,
+        when=_has_previous,
+        run=_previous,
+    ),
+    ActionSpec(
+        id="describe",
+        title="describe",
+        help="Describes the object on a page of its own.",
+        keys=("d",),
+        kinds=INSPECTED | {Kind.STACK, Kind.PROJECT},
+        views=LIST_IDS | {"yaml", "logs", "why"},
+        verb="describe",
+        aliases=("inspect",),
+        arguments="[NAME]",
+        footer=9,
+        run=GoTo("describe"),
+    ),
+    ActionSpec(
+        id="yaml",
+        title="yaml",
+        help="Shows all fields of the object as YAML.",
+        keys=("y",),
+        kinds=INSPECTED,
+        views=LIST_IDS | {"describe", "logs"},
+        verb="yaml",
+        arguments="[NAME]",
+        footer=10,
+        run=GoTo("yaml"),
+    ),
+    ActionSpec(
+        id="json",
+        title="json",
+        help="Shows all fields of the object as JSON, as the engine sends them.",
+        keys=("J",),
+        kinds=INSPECTED,
+        views=LIST_IDS | {"describe", "logs"},
+        verb="json",
+        arguments="[NAME]",
+        run=_json,
+    ),
+    ActionSpec(
+        id="copy",
+        title="copy",
+        help="Copies the name; :copy id and :copy command copy the ID or the docker command. Works over SSH.",
+        keys=("c",),
+        kinds=INSPECTED | {Kind.STACK, Kind.PROJECT},
+        several=True,
+        views=LIST_IDS,
+        panes=frozenset({"list"}),
+        verb="copy",
+        arguments="[name|id|command]",
+        choices=lambda _: COPIES,
+        footer=11,
+        run=_copy,
+    ),
+    ActionSpec(
+        id="copy.command",
+        title="copy command",
+        help="Copies the docker command that shows the detail. Works over SSH.",
+        keys=("c",),
+        views=LIST_IDS,
+        panes=frozenset({"detail"}),
+        group="Object",
+        footer=11,
+        run=Calls("copy-command"),
+    ),
+    ActionSpec(
+        id="copy.secrets",
+        title="copy with secrets",
+        help="Copies the docker command that creates the same object, with its passwords and tokens in clear.",
+        keys=("ctrl+y",),
+        kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
+        views=LIST_IDS | {"describe"},
+        low_priority=True,
+        run=Calls("copy-with-secrets"),
+    ),
+)
+
+
+PAGE_KEYS: tuple[ActionSpec, ...] = (
+    page_action("logs.follow", "follow, stop", "Stops following, or goes to the end and follows again.", "s", footer=1),
+    page_action("logs.wrap", "wrap", "Wraps or cuts long lines.", "w", footer=2),
+    page_action("logs.time", "time", "Shows or hides timestamps.", "t", footer=3),
+    page_action(
+        "logs.since",
+        "since",
+        "Sets how far back the log goes: the last lines, 1, 5, 15, 30 or 60 minutes, all.",
+        "T",
+        verb="since",
+        arguments="[5m|2h|1d|all]",
+        footer=4,
+    ),
+    page_action(
+        "logs.matching", "only hits", "Shows only lines that match the search, or all.", "F", footer=5, searching=True
+    ),
+    page_action("logs.source", "next replica", "Switches between all replicas of a service and each alone.", "o"),
+    page_action(
+        "logs.sources",
+        "replicas",
+        "Lists the replicas with their nodes; only the marked ones are shown.",
+        "O",
+        footer=5,
+        low_priority=True,
+    ),
+    page_action(
+        "logs.raw", "raw", "Shows lines of JSON and logfmt as they are, or readable.", "r", footer=7, low_priority=True
+    ),
+    page_action("logs.mark", "mark", "Puts a mark after the newest line.", "m"),
+    page_action("logs.clear", "clear", "Clears the lines so far; new ones follow.", "C"),
+    page_action("all.again", "run again", "Runs the command again on all.", "r", footer=1),
+    page_action("all.edit", "edit command", "Puts the command into the command line.", "e", footer=2),
+    page_action("all.differing", "only differences", "Shows only lines that differ, or all.", "F", footer=3),
+    page_action("yaml.json", "as json", "Switches between YAML and JSON.", "J", call="toggle-json", footer=2),
+    page_action(
+        "yaml.secrets",
+        "copy with secrets",
+        "Copies the whole YAML or JSON, with its passwords and tokens in clear.",
+        "ctrl+y",
+        call="copy-with-secrets",
+        footer=11,
+        low_priority=True,
+    ),
+    page_action(
+        "page.next",
+        "next hit",
+        "Goes to the next hit of the search.",
+        "n",
+        call="next-match",
+        views=TEXT_IDS,
+        footer=12,
+    ),
+    page_action(
+        "page.previous", "previous hit", "Goes to the previous hit.", "N", call="previous-match", views=TEXT_IDS
+    ),
+    page_action(
+        "page.copy",
+        "copy",
+        "Copies the line under the cursor, or the selection. Works over SSH.",
+        "c",
+        call="copy-page",
+        views=PAGE_IDS - {"help", "contexts", "form", "unlock", "join", "reach", "tokens"},
+        footer=11,
+    ),
+    page_action(
+        "page.open",
+        "open",
+        "Switches to the context, or shows the networks of the driver.",
+        "enter",
+        call="activate",
+        views=frozenset({"contexts", "drivers"}),
+        footer=1,
+    ),
+)

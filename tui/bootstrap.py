@@ -1,0 +1,250 @@
+"""The composition root: makes sessions of concrete backends, and runs the app. Imported behind the first picture."""
+
+from __future__ import annotations
+
+import functools
+import logging
+import os
+from collections.abc import Mapping, Sequence
+from importlib import import_module
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from backends import docker_config, folders, own_container
+from backends.contexts import EndpointSpec, engine_label, list_contexts, resolve
+from backends.errors import BackendError
+from tui import logfile
+from tui.cli import StartOptions, UsageError
+from tui.frame.questions import QuestionQueue
+from tui.frame.session import ContextRow, Session
+from tui.no_engine import FailingTransport
+from tui.start.first_requests import FirstRequests, first_kinds
+from tui.start.opening import Opening
+from tui.start.settings import banner_of, choose_theme
+
+if TYPE_CHECKING:
+    from backends.api import Cluster, Interest, Transport
+    from backends.engine.prefetch import Prefetch
+    from backends.routes import RouteSource
+    from backends.swarm import SwarmCluster
+    from tui.actions.line.history import CommandHistory
+    from tui.config import AlarmSettings, Settings
+    from tui.config_nodes import NodeMappings
+    from tui.look.tokens import ColorMode
+
+_log = logging.getLogger("dnet")
+
+#: Problems of the configuration that are said at the start.
+_MAX_STARTUP_PROBLEMS = 3
+
+
+class Composition:
+    """Makes sessions as the options and the configuration want them; see ``tui.frame.session.Composer``."""
+
+    def __init__(self, options: StartOptions, config: Settings) -> None:
+        self._options = options
+        self._config = config
+        self._home = Path(folders.home())
+        self._current = ""
+        self.prompts = QuestionQueue()
+
+    @functools.cached_property
+    def mappings(self) -> NodeMappings:
+        """Mappings of nodes in the configuration, and the file that they are saved in."""
+        from tui.config_nodes import NodeMappings
+
+        return NodeMappings(Path(folders.config_file()), self._config.mappings() if self._config.nodes else {})
+
+    @functools.cached_property
+    def history(self) -> CommandHistory:
+        """Lines run at ``:``; those of a demo are not kept."""
+        from tui.actions.line.history import CommandHistory
+
+        demo = self._options.demo or self._options.scene
+        return CommandHistory(None if demo else Path(folders.state(), "history"))
+
+    def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
+        """The session to start with, and whether the demo should take its place if no engine answers."""
+        options = self._options
+        if options.demo or options.scene:
+            return self.demo(), False
+        if responses is not None:
+            return self._session(*responses), options.demo_if_none
+        try:
+            spec = resolve(options.host or None, options.context or None, os.environ, self._home)
+        except BackendError as error:
+            name = options.host or options.context or os.environ.get("DOCKER_HOST", "") or "the engine"
+            return self._failed_session(name, error), options.demo_if_none
+        return self._session(spec, None), options.demo_if_none
+
+    @property
+    def tools_image(self) -> str:
+        return self._config.tools_image
+
+    @property
+    def columns(self) -> Mapping[str, Sequence[str]]:
+        return self._config.columns
+
+    @property
+    def alarms(self) -> AlarmSettings:
+        return self._config.alarms
+
+    def context(self, name: str) -> Session:
+        """A session on a docker context; raises ``Unreachable`` where it makes no sense."""
+        return self._session(resolve(None, name, os.environ, self._home), None)
+
+    def contexts(self) -> Sequence[ContextRow]:
+        """All docker contexts, with the one we are on marked."""
+        return [
+            ContextRow(entry.name, entry.url, entry.description, entry.name == self._current, entry.problem)
+            for entry in list_contexts(os.environ, self._home)
+        ]
+
+    def demo(self, reason: str = "") -> Session:
+        """The simulated engine in a thread of its own, reached like any other."""
+        from backends.engine.client import SdkEngine
+        from tui.demo import DemoCluster, DemoTransport
+
+        self._current = ""
+        transport = DemoTransport(self._options.scene or "demo")
+        cluster = DemoCluster(transport, SdkEngine, interest=_first_interest(""), routes=_demo_routes)
+        return Session(
+            cluster=cluster,
+            host_connector=lambda: import_module("backends.fake.joining").ways_of(cluster),
+            context="demo",
+            endpoint="the built-in demo",
+            demo=True,
+            reason=reason,
+            readonly=self._config.effective_readonly(self._options.readonly),
+        )
+
+    def theme(self, name: str) -> ColorMode:
+        """Finds the look of a theme in this terminal."""
+        return choose_theme(name, self._config, self._options)
+
+    def _session(self, spec: EndpointSpec, prefetch: Prefetch | None) -> Session:
+        try:
+            cluster = self._swarm(spec, prefetch)
+        except BackendError as error:
+            return self._failed_session(spec.url, error)
+        banner = banner_of(spec, self._config, self._options)
+        self._current = spec.context
+        return Session(
+            cluster=cluster,
+            question_queue=self.prompts,
+            mappings=self.mappings,
+            host_connector=cluster.host_connector,
+            on_shown=prefetch.shown.set if prefetch is not None else None,
+            context=banner.context,
+            name=engine_label(spec.context, spec.url),
+            endpoint=spec.url,
+            mark=banner.mark,
+            journal=Path(folders.state(), "journal.jsonl"),
+            readonly=banner.readonly,
+        )
+
+    def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None) -> SwarmCluster:
+        """A real swarm: its other nodes are reached over SSH once something of theirs is shown."""
+        from backends.engine.client import SdkEngine
+        from backends.swarm import open_swarm
+
+        return open_swarm(
+            spec,
+            engine_for=SdkEngine,
+            first=functools.partial(SdkEngine, prefetch=prefetch),
+            questions=self.prompts,
+            mappings=self.mappings.all,
+            sudo=self._config.ssh_sudo,
+            reach=self._config.ssh,
+            interest=_first_interest(self._options.view),
+        )
+
+    def _failed_session(self, name: str, error: BackendError) -> Session:
+        return Session(
+            cluster=_failing_cluster(FailingTransport(name, error)),
+            context=self._options.context or "none",
+            endpoint=name,
+            readonly=self._config.effective_readonly(self._options.readonly),
+        )
+
+
+def _failing_cluster(transport: Transport) -> Cluster:
+    from backends.cluster import EngineCluster
+    from backends.engine.client import SdkEngine
+
+    return EngineCluster(SdkEngine(transport), interest=_first_interest(""))
+
+
+def _demo_routes(cluster: Cluster) -> RouteSource:
+    """Read when a form needs them: the simulated engine itself is built beside the first frame, not before it."""
+    from backends.fake.demo_routes import DemoRoutes
+
+    return DemoRoutes(cluster)
+
+
+def _first_interest(view: str) -> Interest:
+    """Interest before the screen has said what it needs."""
+    from backends.api import Interest
+    from backends.model import Kind
+
+    return Interest(kinds=frozenset(Kind(kind) for kind in first_kinds(view)))
+
+
+def run(options: StartOptions, opening: Opening) -> int:
+    """Composes and runs the application; returns the exit code."""
+    from tui.config import SLOW_FPS, keymap_of
+
+    if options.scene:
+        from backends.fake.scenario import SCENARIOS
+
+        if options.scene not in SCENARIOS:
+            raise UsageError(f"there is no scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
+    config, problems, skeleton = opening.config, opening.problems, opening.skeleton
+    composition = Composition(options, config)
+    session, demo_if_none = composition.initial_session(opening.requests)
+    log_problem = logfile.start_logging(options)
+    if opening.error is not None:
+        _log.error("the first picture failed", exc_info=opening.error)
+
+    from tui.app import Appearance, DnetApp
+    from tui.shutdown import install_exit_deadline
+    from tui.start.takeover import Takeover
+
+    keymap, clashes = keymap_of(config)
+    # Problems that close the guards come first.
+    warnings = [str(problem) for problem in sorted(problems, key=lambda one: not one.guard)] + clashes
+    if not (options.demo or options.scene) and (
+        docker_problem := docker_config.load(os.environ, Path(folders.home())).problem
+    ):
+        warnings.append(docker_problem)
+    warnings[: bool(config.misread)] = filter(None, [config.misread])
+    home_hint = "" if options.demo or options.scene else own_container.hint(own_container.Part.HOME)
+    warnings += filter(None, [home_hint, log_problem])
+    for problem in warnings:
+        _log.warning("configuration: %s", problem)
+    appearance = Appearance(
+        choice=opening.choice, ascii=opening.ascii, interval=1 / (SLOW_FPS if config.slow_link else config.fps)
+    )
+    app = DnetApp(
+        session,
+        composition,
+        keymap,
+        start=opening.start,
+        appearance=appearance,
+        demo_if_none=demo_if_none,
+        problems=_startup_warnings(warnings),
+        takeover=Takeover(opening),
+    )
+    deadline = install_exit_deadline(app, skeleton, options)
+    app.run(mouse=config.mouse)
+    deadline.cancel()
+    skeleton.mark_left()
+    if app.crash is not None:
+        raise app.crash
+    return app.return_code or 0
+
+
+def _startup_warnings(problems: Sequence[str]) -> Sequence[str]:
+    """Only as many as can be read at the start."""
+    rest = len(problems) - _MAX_STARTUP_PROBLEMS
+    return [*problems[:_MAX_STARTUP_PROBLEMS], f"And {rest} more: the log has all."] if rest > 0 else problems

@@ -1,0 +1,106 @@
+"""Users that keep a network from being removed, as rows. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from backends.change.network.users import NetworkUser, UsageKind
+from backends.state.wording import listing
+from tui.details.sheet import hanging_rows
+from tui.look.symbols import sym
+from tui.text.fit import cut_line, fit, wrap
+from tui.text.span import BLANK, Line, line
+
+#: Holders shown at once; tasks of a service give way first.
+MAX_HOLDERS = 14
+_KINDS = {UsageKind.STOPPED: "stopped", UsageKind.STALE: "stale"}
+
+
+def blocker_rows(
+    held: Sequence[NetworkUser],
+    numbers: Mapping[int, int],
+    selected: NetworkUser | None,
+    cells: int,
+    *,
+    message: str,
+    missing: Sequence[tuple[str, str]],
+    lost: Sequence[str],
+    tried: str,
+    engine_error: str,
+    tasks: bool = True,
+) -> list[Line]:
+    """Sentence, users, nodes not asked, losses, the engine's words. ``numbers`` are those of the keys,
+    by ``id`` of the holder. ``tasks`` shows those of each service too."""
+    held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
+    rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]
+    wide = cells >= 90
+    sizes = _sizes(held, cells, wide)
+    head = [("HELD BY", sizes[0]), ("KIND", sizes[1])]
+    head += [("NODE", sizes[2]), ("ADDRESS", sizes[3])] if wide else []
+    rows.append(line(" ", *((title.ljust(size), "muted") for title, size in head), ("TO RELEASE IT", "muted")))
+    for holder in _shown(held):
+        rows.append(_row(holder, numbers.get(id(holder), 0), holder is selected, sizes, wide, cells))
+    hidden = len(held) - len(_shown(held))
+    if hidden:
+        rows.append(((f" and {hidden} more tasks", "muted"),))
+    if missing:
+        rows += [
+            BLANK,
+            *_wrapped(f"not asked  {format_unchecked(missing)}: a container there may hold it too", cells, "muted"),
+        ]
+    if lost:
+        rows += [BLANK, (("Would be lost", "strong bold"),)]
+        for text in lost[:3]:
+            rows += _wrapped(text, cells)
+        rows += _wrapped(
+            "A network in use cannot be replaced: create the new one first (n), then move the services.", cells
+        )
+    rows += [BLANK, line((f"{'tried' if engine_error else 'equals':<10}", "muted"), tried)]
+    return [*rows, *hanging_rows(("engine".ljust(10), "muted"), engine_error, cells, "faint", limit=3)]
+
+
+def format_unchecked(missing: Sequence[tuple[str, str]]) -> str:
+    """``worker-4 (host key changed), worker-5 and worker-6 (down)``: by reason."""
+    reasons: dict[str, list[str]] = {}
+    for name, why in missing:
+        reasons.setdefault(why, []).append(name)
+    return ", ".join(f"{listing(names, 3)} ({why})" for why, names in list(reasons.items())[:4])
+
+
+def _sizes(held: Sequence[NetworkUser], cells: int, wide: bool) -> tuple[int, int, int, int]:
+    names = max((len(h.name) + (2 if h.kind is UsageKind.TASK else 0) for h in held), default=8)
+    room = 26 if wide else max(12, cells - 44)
+    return min(max(names + 2, 14), room), 11, 13, 18
+
+
+def _shown(held: Sequence[NetworkUser]) -> list[NetworkUser]:
+    if len(held) <= MAX_HOLDERS:
+        return list(held)
+    return [h for h in held if h.kind is not UsageKind.TASK][:MAX_HOLDERS]
+
+
+def _row(holder: NetworkUser, number: int, selected: bool, sizes: Sequence[int], wide: bool, cells: int) -> Line:
+    task = holder.kind is UsageKind.TASK
+    name = f"  {holder.name}" if task else holder.name
+    style = "muted" if task or holder.kind is UsageKind.BALANCER else "strong"
+    parts: list[Line] = [fit(((name, style),), sizes[0] - 1, cut="m"), ((" ", ""),)]
+    parts.append(fit(((_KINDS.get(holder.kind, holder.kind.value), "muted"),), sizes[1]))
+    if wide:
+        parts.append(fit(((holder.node, ""),), sizes[2]))
+        parts.append(fit(((holder.address, "muted"),), sizes[3]))
+    key: Line = ((f"{number} ", "strong bold"), (_release_action(holder, wide), "")) if number else ()
+    if holder.kind is UsageKind.BALANCER:
+        key = (("released by itself", "muted"),)
+    cost: Line = (("   ", ""), (holder.cost, "muted")) if holder.cost else ()
+    bar = (sym("cursor") if selected else " ", "accent")
+    return cut_line(line(bar, *parts, key, cost if number else (cost[1:] if cost else ())), cells)
+
+
+def _release_action(holder: NetworkUser, wide: bool) -> str:
+    if holder.kind is not UsageKind.SERVICE:
+        return "disconnect it"
+    return "take it out of the service" if wide else "take it out"
+
+
+def _wrapped(text: str, cells: int, style: str = "") -> list[Line]:
+    return [((row, style),) for row in wrap(text, cells, limit=3)]

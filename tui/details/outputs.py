@@ -1,0 +1,202 @@
+"""Output of one command from several places: equal output folded, different output side by side, line by line."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from difflib import SequenceMatcher
+
+from tui.details.sheet import grid
+from tui.headless.results import ExecResult, ResultGroup, grouped
+from tui.look.symbols import state
+from tui.text.ago import plural, size
+from tui.text.clean import clean
+from tui.text.fit import cut_line, fit, wrap
+from tui.text.span import BLANK, Line, line
+
+#: Cells that a column needs at least.
+MIN_COLUMN_WIDTH = 36
+#: Lines of an answer that are matched with those of others; more would take too long.
+MAX_LINES = 2000
+#: The first answer that most gave is ``A``.
+NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+
+@dataclass(frozen=True, slots=True)
+class ComparedLine:
+    """The same line in each column; ``None`` where an answer lacks it."""
+
+    texts: tuple[str | None, ...]
+
+    @property
+    def differs(self) -> bool:
+        """True unless all answers agree."""
+        return len(set(self.texts)) > 1
+
+
+def group_label(number: int) -> str:
+    """``A``, ``B``, … ``Z``, ``A2``, …"""
+    return NAMES[number % 26] + (str(number // 26 + 1) if number >= 26 else "")
+
+
+def output_lines(result: ExecResult) -> list[str]:
+    """The lines of an answer, stdout before stderr; cleaned, since they are from outside."""
+    rows = [clean(text) for text in result.stdout.decode("utf-8", "replace").splitlines()]
+    rows += [f"2> {clean(text)}" for text in result.stderr.decode("utf-8", "replace").splitlines()]
+    if result.problem:
+        rows.append(f"({clean(result.problem)})")
+    return rows[:MAX_LINES]
+
+
+def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
+    """Lines of all columns in rows, matched with the first column as ``diff`` does: one line more does not shift
+    the rest. Pure."""
+    if not columns:
+        return []
+    first = list(columns[0])
+    aligned: list[list[str | None]] = []
+    inserted: list[dict[int, list[str]]] = []
+    for column in columns[1:]:
+        own: list[str | None] = [None] * len(first)
+        more: dict[int, list[str]] = {}
+        for tag, a1, a2, b1, b2 in SequenceMatcher(None, first, list(column), autojunk=False).get_opcodes():
+            if tag == "equal":
+                own[a1:a2] = column[b1:b2]
+                continue
+            pairs = min(a2 - a1, b2 - b1)
+            own[a1 : a1 + pairs] = column[b1 : b1 + pairs]
+            if b2 - b1 > pairs:
+                more.setdefault(a1 + pairs - 1 if pairs else a1 - 1, []).extend(column[b1 + pairs : b2])
+        aligned.append(own)
+        inserted.append(more)
+    rows: list[ComparedLine] = []
+    for at in range(-1, len(first)):
+        if at >= 0:
+            rows.append(ComparedLine((first[at], *(own[at] for own in aligned))))
+        extra = [more.get(at, []) for more in inserted]
+        for number in range(max((len(one) for one in extra), default=0)):
+            rows.append(ComparedLine((None, *(one[number] if number < len(one) else None for one in extra))))
+    return rows
+
+
+def executed_results(results: Sequence[ExecResult]) -> list[ExecResult]:
+    """Results of the commands that ran: a node that was not asked is no different answer."""
+    return [result for result in results if result.code is not None or result.stdout or result.stderr]
+
+
+def output_rows(results: Sequence[ExecResult], cells: int, *, differing: bool) -> list[Line]:
+    """All answers at a width, as many side by side as fit, each compared with ``A``; then a table of who gave which.
+    ``differing`` leaves out lines that all share."""
+    groups = grouped(executed_results(results))
+    if not groups:
+        return _table(results, groups, cells)
+    across = max(1, min(len(groups), (cells + 3) // (MIN_COLUMN_WIDTH + 3)))
+    out: list[Line] = []
+    if len(groups) == 1 or across == 1:
+        for number, group in enumerate(groups):
+            out += _single_output(number, group, cells, groups[0] if number and differing else None)
+    else:
+        rest = list(range(1, len(groups)))
+        while rest:
+            band, rest = [0, *rest[: across - 1]], rest[across - 1 :]
+            out += _band(band, groups, cells, differing)
+    return [*out, *_table(results, groups, cells)]
+
+
+def _head(number: int, group: ResultGroup) -> Line:
+    count = len(group.results)
+    return line((f"{group_label(number)}  ", "accent bold"), (plural(count, "answer"), "strong bold"))
+
+
+def _target_names(group: ResultGroup) -> str:
+    return ", ".join(result.label for result in group.results)
+
+
+def _single_output(number: int, group: ResultGroup, cells: int, baseline: ResultGroup | None) -> list[Line]:
+    rows = output_lines(group.result)
+    common = set(output_lines(baseline.result)) if baseline is not None else set()
+    body: list[Line] = [((text, ""),) for row in rows if row not in common for text in wrap(row, cells)]
+    who: list[Line] = [((text, "muted"),) for text in wrap(_target_names(group), cells)]
+    return [_head(number, group), *who, BLANK, *(body or [(("no output", "faint"),)]), BLANK]
+
+
+def _band(band: Sequence[int], groups: Sequence[ResultGroup], cells: int, differing: bool) -> list[Line]:
+    width = (cells - 3 * (len(band) - 1)) // len(band)
+    rows = align_lines([output_lines(groups[number].result) for number in band])
+    heads = [_head(number, groups[number]) for number in band]
+    targets = [cut_line(((_target_names(groups[number]), "muted"),), width) for number in band]
+    shown = [row for row in rows if row.differs] if differing else rows
+    body = [_side_by_side([_cell(row, number) for number in range(len(band))], width) for row in shown]
+    differ = sum(row.differs for row in rows)
+    note = f"{plural(len(rows), 'line')}, {differ} differ{'s' if differ == 1 else ''}"
+    return [
+        _side_by_side(heads, width),
+        _side_by_side(targets, width),
+        _side_by_side([BLANK] * len(band), width),
+        *body,
+        ((note, "muted"), ("; common lines are grey", "faint")),
+        BLANK,
+    ]
+
+
+def _cell(row: ComparedLine, number: int) -> Line:
+    text = row.texts[number]
+    if text is None:
+        return ()
+    if not row.differs:
+        return ((text, "muted"),)
+    if number == 0:
+        return ((text, "strong on_selx"),)
+    first = row.texts[0]
+    if text == first:
+        return ((text, "on_selx"),)
+    return tuple((part, "strong on_selx bold underline" if other else "on_selx") for part, other in _parts(first, text))
+
+
+def _parts(first: str | None, text: str) -> list[tuple[str, bool]]:
+    """Splits a line into common start, different middle and common end; ``True`` marks the difference."""
+    if not first:
+        return [(text, True)]
+    start = 0
+    while start < min(len(first), len(text)) and first[start] == text[start]:
+        start += 1
+    end = 0
+    while end < min(len(first), len(text)) - start and first[-1 - end] == text[-1 - end]:
+        end += 1
+    middle = text[start : len(text) - end]
+    return [
+        (part, other)
+        for part, other in ((text[:start], False), (middle, True), (text[len(text) - end :], False))
+        if part
+    ]
+
+
+def _side_by_side(cells: Sequence[Line], width: int) -> Line:
+    out: list[tuple[str, str]] = []
+    for number, cell in enumerate(cells):
+        if number:
+            out.append((" │ ", "line"))
+        out += fit(cut_line(cell, width), width)
+    return tuple(out)
+
+
+def _table(results: Sequence[ExecResult], groups: Sequence[ResultGroup], cells: int) -> list[Line]:
+    number_of = {id(result): number for number, group in enumerate(groups) for result in group.results}
+    on_nodes = not any(result.node for result in results)
+    rows: list[list[Line | str]] = []
+    for result in results:
+        number = number_of.get(id(result))
+        errors = plural(len(result.stderr.splitlines()), "line") if result.stderr else ""
+        cut = f"{size(result.skipped)} omitted" if result.skipped else ""
+        note = result.problem or ", ".join(part for part in (errors, cut) if part)
+        exit_ = _exit(result.code)
+        node: list[Line | str] = [] if on_nodes else [result.node]
+        rows.append([result.name, "" if number is None else group_label(number), exit_, *node, ((note, "muted"),)])
+    heads = ("Nodes", "answer", "exit", "stderr") if on_nodes else ("Replicas", "answer", "exit", "node", "stderr")
+    return grid(heads, rows, cells)
+
+
+def _exit(code: int | None) -> Line:
+    if code is None:
+        return state("unreachable", "not run")
+    return state("failed" if code else "ready", str(code))

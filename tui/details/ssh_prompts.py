@@ -1,0 +1,272 @@
+"""Questions of SSH in words: passphrases, passwords, codes, host keys that are unknown or changed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from backends import own_container, quoting
+from backends.errors import HostKeyChanged, HostKeyRefused
+from backends.folders import abbreviate as short_path
+from backends.model import Node
+from backends.quoting import command_line
+from backends.state.wording import listing
+from tui.details.machines.reach import address, host_label, question_of
+from tui.details.sheet import Sheet
+from tui.frame.line_edit import LineEdit
+from tui.look.symbols import sym
+from tui.tables.spec import RenderContext
+from tui.text.ago import duration
+from tui.text.fit import wrap
+from tui.text.span import BLANK, Line, line
+
+if TYPE_CHECKING:
+    from backends.ssh.questions import Question
+    from backends.ssh.report import Reach
+
+#: Cells from the start of a label to its value in a box.
+LABEL = 13
+#: Dots that stand for what is typed, however long it is.
+DOTS = 12
+#: OpenSSH's file of a host's own public key, by the algorithm (sshd_config(5), ``HostKey``).
+_FILES = {
+    "ssh-ed25519": "ssh_host_ed25519_key.pub",
+    "ssh-rsa": "ssh_host_rsa_key.pub",
+    "rsa-sha2-256": "ssh_host_rsa_key.pub",
+    "rsa-sha2-512": "ssh_host_rsa_key.pub",
+}
+
+
+def compare_command(algorithm: str) -> str:
+    """Command that prints the fingerprint of a host's key on its own console."""
+    name = _FILES.get(algorithm, "ssh_host_ecdsa_key.pub" if "ecdsa" in algorithm else "")
+    return command_line("ssh-keygen -lf", f"/etc/ssh/{name}") if name else "ssh-keygen -lf /etc/ssh/ssh_host_*_key.pub"
+
+
+def waiting_nodes(question: Question, ctx: RenderContext) -> list[Node]:
+    """The nodes that wait for an answer, by name."""
+    nodes = ctx.snapshot.nodes
+    waiting = [nodes[i] for i, reach in ctx.reach.items() if i in nodes and question_of(reach, ctx) == question]
+    return sorted(waiting, key=lambda node: node.name)
+
+
+def question_title(question: Question, ctx: RenderContext) -> str:
+    """``Passphrase of ~/.ssh/id_deploy``, ``Unknown host key of db-old``."""
+    match question.kind:
+        case "passphrase":
+            return f"Passphrase of {short_path(question.what)}"
+        case "password":
+            return f"Password of {question.what}"
+        case "host key":
+            return f"Unknown host key of {host_label(question.what.partition(' ')[0], ctx)}"
+    return f"{question.wanted_by} asks"
+
+
+def secret_rows(
+    question: Question, ctx: RenderContext, cells: int, edit: LineEdit, *, shown: bool, active: bool
+) -> list[Line]:
+    """A question with an input line: who asks, the line, and how the answer is kept."""
+    sheet = Sheet(ctx, cells, label=LABEL)
+    sheet.gap()
+    nodes = waiting_nodes(question, ctx)
+    sheet.rows.append(BLANK)
+    sheet.fact("machine", question.wanted_by, (f" through {question.via}" if question.via else "", "muted"))
+    sheet.fact("needed by", listing([node.name for node in nodes], max_items=6))
+    if question.kind == "passphrase":
+        sheet.fact("key file", short_path(question.what))
+        sheet.fact("", question.algorithm)
+        if question.fingerprint:
+            _fingerprint(sheet, "", question.fingerprint, "muted")
+    if question.instruction:
+        sheet.gap()
+        sheet.verbatim(question.instruction, "muted")
+    if question.problem:
+        sheet.gap()
+        sheet.text((f"{sym('fail')} ", "err"), question.problem, hang=2)
+    sheet.gap()
+    label = {"passphrase": "Passphrase", "password": "Password"}.get(question.kind, "Answer")
+    prompt_text = question.prompt.strip().rstrip(":") if question.prompt else ""
+    sheet.text(
+        (label, "strong bold"),
+        (f"   prompt: {prompt_text}" if prompt_text and question.kind != "passphrase" else "", "muted"),
+    )
+    sheet.rows.append(field_row(edit, cells, hidden=not (shown or question.echo), active=active))
+    sheet.gap()
+    if question.kind == "prompt":
+        sheet.text(("Sent once, then forgotten: never stored, never logged.", "muted"))
+    else:
+        what = "key" if question.kind == "passphrase" else "login"
+        sheet.text(
+            (f"Kept in memory until you quit, for this {what} only: never stored, logged or passed on.", "muted")
+        )
+        sheet.text(("A wrong one is tried once and never repeated.", "muted"))
+    if question.kind == "passphrase":
+        sheet.gap()
+        sheet.text(
+            ("To skip this question next time: ", "muted"), f"ssh-add {quoting.quote_path(short_path(question.what))}"
+        )
+    return list(sheet.lines)
+
+
+def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line:
+    """A line being typed on its own tint; hidden text is a fixed number of dots."""
+    style = "strong on_fieldf" if active else "on_field"
+    room = max(4, cells - 2)
+    bar = (sym("cursor") if active else " ", f"accent {style.split()[-1]}")
+    if hidden:
+        text = "•" * DOTS if edit.text else ""
+        cursor = (" ", f"reverse {style}") if active else (" ", style)
+        return line(bar, (text, style), cursor, (" " * max(0, room - len(text)), style))
+    before, at, after = edit.parts
+    before = before[-room:]
+    after = after[: max(0, room - len(before) - 1)]
+    under = (at or " ", f"reverse {style}") if active else (at or " ", style)
+    used = len(before) + 1 + len(after)
+    return line(bar, (before, style), under, (after, style), (" " * max(0, room + 1 - used), style))
+
+
+def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list[Line]:
+    """An unknown host key: its fingerprint, how to verify it, and the file that a yes writes to."""
+    sheet = Sheet(ctx, cells, label=LABEL)
+    nodes = waiting_nodes(question, ctx)
+    sheet.rows.append(BLANK)
+    sheet.text(
+        (f"{sym('look')} ", "warn"), "First connection to this machine from here. Nothing was sent to it yet.", hang=2
+    )
+    if mount_hint := own_container.hint(own_container.Part.SSH):
+        sheet.text((f"{sym('look')} ", "warn"), mount_hint, hang=2)
+    sheet.gap()
+    via = f"   through {question.via}" if question.via else ""
+    sheet.fact("machine", question.wanted_by, (via, "muted"))
+    sheet.fact("node", listing([node.name for node in nodes], max_items=6))
+    sheet.fact("key", question.algorithm)
+    _fingerprint(sheet, "fingerprint", question.fingerprint)
+    sheet.fact("says it is", (question.server, "muted"))
+    sheet.gap()
+    sheet.text(
+        ("To verify, run this on its console or in an open session; it must print the same fingerprint:", "muted")
+    )
+    sheet.text(compare_command(question.algorithm), indent=2)
+    sheet.gap()
+    files = [short_path(path) for path in question.files]
+    sheet.fact("looked in", ", ".join(files) + ": no key for it" if files else "no file")
+    if question.known_as:
+        sheet.fact("same key", (f"{sym('look')} ", "warn"), f"also used by {listing(question.known_as, max_items=3)}")
+    else:
+        sheet.fact("same key", (f"{sym('check')} ", "ok"), "used by no other known machine")
+    if files:
+        sheet.gap()
+        sheet.text((f"If you trust it, the key is added to {files[0]}, for ssh as well. Then it connects.", "muted"))
+    return list(sheet.lines)
+
+
+def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "strong bold") -> None:
+    """Never cut: where it does not fit beside its label it stands below it."""
+    if len(fingerprint) <= sheet.cells - sheet.label:
+        sheet.fact(label, (fingerprint, style))
+        return
+    if label:
+        sheet.text((label, "muted"))
+    for start in range(0, len(fingerprint), sheet.cells):
+        sheet.rows.append(((fingerprint[start : start + sheet.cells], style),))
+
+
+def changed_key_rows(node: Node, reach: Reach, error: HostKeyChanged, ctx: RenderContext, cells: int) -> list[Line]:
+    """A changed host key: both keys, possible causes, clues, and the steps by hand."""
+    sheet = Sheet(ctx, cells, label=LABEL)
+    sheet.rows.append(BLANK)
+    sheet.text(
+        (f"{sym('fail')} ", "err"),
+        f"The host key of {node.name} has changed. It is not connected, and nothing was sent to it.",
+        hang=2,
+    )
+    sheet.gap()
+    sheet.fact("known", error.old_algorithm)
+    _fingerprint(sheet, "", error.old_fingerprint)
+    sheet.fact("", (f"{short_path(error.file)} line {error.line}", "muted"))
+    sheet.fact("new", error.algorithm)
+    _fingerprint(sheet, "", error.fingerprint)
+    target = reach.link.target if reach.link is not None else None
+    sheet.fact("", (address(target) if target is not None else "", "muted"))
+    sheet.head("Possible causes")
+    sheet.fact("harmless", "the machine was reinstalled, or its address now belongs to another one")
+    sheet.fact("hostile", f"somebody intercepts the connection to {node.name} and would read all that you type")
+    sheet.text("The two cannot be told apart from here, so dnet-tui does not connect.")
+    sheet.head("Clues")
+    if node.state == "ready":
+        id_age = "" if node.created is None else f" it has had for {duration(int(ctx.now - node.created))}"
+        sheet.fact("swarm", f"{node.name} is ready under the ID{id_age}: it was probably not reinstalled")
+    else:
+        sheet.fact("swarm", f"{node.name} is {node.state}")
+    if target is not None and node.address:
+        same = target.host in (node.address, node.hostname)
+        sheet.fact(
+            "address", f"{node.address} is its address in the swarm" + ("" if same else f"; connected to {target.host}")
+        )
+    if error.known_as:
+        sheet.fact(
+            "same key",
+            (f"{sym('look')} ", "warn"),
+            f"the new key is also used by {listing(error.known_as, max_items=3)}",
+        )
+    else:
+        sheet.fact("same key", "the new key is used by no other known machine")
+    sheet.head("Steps, by hand")
+    for number, (text, command, after) in enumerate(_steps(error, target.key_name if target else node.name, ctx), 1):
+        sheet.text((f"{number}  ", "muted"), text, (command, "strong bold"), after, hang=3)
+    return list(sheet.lines)
+
+
+def _steps(error: HostKeyChanged, name: str, ctx: RenderContext) -> list[tuple[str, str, str]]:
+    return [
+        ("On its console: ", compare_command(error.algorithm), "   must print the new key"),
+        ("If it does, here: ", forget_command(error, name), "   removes the old key"),
+        (f"Then {ctx.hint('t')} asks about the new key, like any unknown one", "", ""),
+        ("If it does not: do not connect, and tell your network administrator", "", ""),
+    ]
+
+
+def forget_command(error: HostKeyChanged, name: str) -> str:
+    """Command that removes the old key, to be run by hand."""
+    return f"ssh-keygen -R {quoting.quote(name)} -f {quoting.quote_path(short_path(error.file))}"
+
+
+def commands_to_copy(error: HostKeyChanged, name: str) -> str:
+    """Text that ``Copy the lines`` copies."""
+    return f"{compare_command(error.algorithm)}\n{forget_command(error, name)}\n"
+
+
+def known_key_rows(node: Node, reach: Reach | None, ctx: RenderContext, cells: int) -> list[Line]:
+    """The host key of a node that is known, or why it is refused."""
+    sheet = Sheet(ctx, cells, label=LABEL)
+    sheet.rows.append(BLANK)
+    report = reach.link if reach is not None else None
+    if reach is None or report is None:
+        sheet.text(f"{node.name} was never connected: its host key is not known here.")
+        return list(sheet.lines)
+    error = reach.problem
+    sheet.fact("machine", address(report.target))
+    sheet.fact("known as", report.target.key_name)
+    if isinstance(error, HostKeyRefused):
+        sheet.fact("key", error.algorithm)
+        _fingerprint(sheet, "new", error.fingerprint)
+        sheet.gap()
+        for row in wrap(str(error), cells):
+            sheet.rows.append(((row, "err"),))
+        for row in wrap(error.hint, cells):
+            sheet.rows.append(((row, "muted"),))
+        sheet.gap()
+        sheet.text((f"{ctx.hint('t')} asks about it again.", "muted"))
+    else:
+        shown = next((step.text for step in report.steps if step.name == "host key" and step.ok), "")
+        sheet.fact("key", shown.partition(" ")[0])
+        _fingerprint(sheet, "fingerprint", report.fingerprint or shown.partition(" ")[2] or "not shown yet")
+        if report.fingerprint:
+            sheet.fact("", (f"{sym('check')} ", "ok"), "known, unchanged")
+    files = (*report.target.known_hosts, *report.target.system_known_hosts)
+    sheet.fact("looked in", (", ".join(map(short_path, files)), "muted"))
+    sheet.fact("says it is", (report.server, "muted"))
+    if isinstance(error, HostKeyRefused) or report.fingerprint:
+        sheet.gap()
+        algorithm = error.algorithm if isinstance(error, HostKeyRefused) else "ssh-ed25519"
+        sheet.text(("To verify, on its console: ", "muted"), compare_command(algorithm))
+    return list(sheet.lines)

@@ -1,0 +1,63 @@
+"""A new ingress network as a form that begins with the settings of the present one."""
+
+from __future__ import annotations
+
+from dataclasses import replace as altered
+
+from backends.api import Cluster
+from backends.change.network.mesh import ingress_of, publishers, replace_ingress
+from backends.change.network.plan import after_remove
+from backends.change.network.reconstruct import recreate_request
+from backends.change.network.requests import NetworkCreate, NetworkRemove
+from backends.change.network.subnets import read
+from backends.model import Key, Snapshot
+from backends.state.wording import listing
+from tui.forms.network import create
+from tui.forms.spec import FormView, Gathered, TargetEngine, Values
+from tui.forms.values import values_of
+
+#: Without these it would be no ingress network.
+_INGRESS_VALUES = {"driver": ("overlay",), "ingress": ("true",)}
+_HIDDEN = frozenset({"driver", "ingress", "attachable", "internal", "scope", "config-only", "config-from"})
+_EXTRA = tuple(flag for flag in create.EXTRA if flag.name in ("encrypted", "mtu"))
+_FIELDS = {*NetworkCreate.flags, "NETWORK", "encrypted", "mtu"} - _HIDDEN
+
+
+def _to_flags(values: Values) -> Values:
+    return {**create.to_flags(values), **_INGRESS_VALUES}
+
+
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+    """The present settings, and the routes of all nodes."""
+    snapshot = cluster.snapshot
+    old, names = ingress_of(snapshot), [service.name for service in publishers(snapshot)]
+    request = recreate_request(old) if old is not None else NetworkCreate(name="ingress")
+    values = {name: texts for name, texts in values_of(SPEC, request).items() if name not in SPEC.hidden}
+    first = [str(subnet[1]) for subnet in map(read, values.get("subnet", ())) if subnet is not None]
+    if list(values.get("gateway", ())) == first:
+        del values["gateway"]  # so it follows another subnet
+    note = f"Restarted twice, and without published ports meanwhile: {listing(names, 8)}." if names else ""
+    return altered(await create.gather(cluster, scope), values=values, note=note)
+
+
+def _without_old(view: FormView) -> Snapshot:
+    """The cluster as it is once the present one is removed."""
+    snapshot = view.ctx.snapshot
+    old = ingress_of(snapshot)
+    return after_remove(NetworkRemove(names=(old.id,)), snapshot) if old is not None else snapshot
+
+
+SPEC = altered(
+    create.SPEC,
+    id="network-mesh",
+    title="new ingress network",
+    button="Replace",
+    essentials=("NETWORK", "subnet", "gateway", "mtu", "encrypted"),
+    hidden=_HIDDEN,
+    fields={name: field for name, field in create.FIELDS.items() if name in _FIELDS},
+    first="subnet",
+    extra=altered(create.SPEC.extra, flags=_EXTRA, to_flags=_to_flags),
+    engine=TargetEngine(snapshot=_without_old),
+    gather=gather,
+    build=lambda view, request: replace_ingress(request, view.ctx.snapshot),
+)

@@ -1,0 +1,189 @@
+"""Errors and warnings of a form, field by field, while it is typed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from backends.change.cli.environment import newer
+from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
+from backends.change.cli.pflags import value_error
+from backends.change.cli.secrets import HIDDEN
+from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic
+from backends.change.line import render
+from backends.change.plan import check
+from backends.change.request import Request, Several
+from tui.forms.fields import Field, Shape, all_fields
+from tui.forms.spec import FormView, Values
+from tui.forms.values import BuildResult, build
+
+#: Attempts to find further errors by leaving out fields that cannot be compiled.
+_ROUNDS = 6
+
+
+@dataclass(frozen=True, slots=True)
+class Validation:
+    """The request of a form and its errors."""
+
+    view: FormView
+    """The judged view with request and findings, whose flags are names of fields."""
+    request: Request | None
+    """The request to send; ``None`` while there are errors."""
+    line: str
+    """The equal docker command, errors included."""
+    missing: tuple[str, ...]
+    """Needed fields that are empty."""
+    rows: Mapping[tuple[str, int], Diagnostic]
+    """Errors of single values in a list: (field, number of the value)."""
+
+    @property
+    def errors(self) -> tuple[Diagnostic, ...]:
+        """Findings that keep the form from being sent."""
+        return tuple(f for f in self.view.findings if f.severity is Severity.ERROR)
+
+
+def validate(view: FormView) -> Validation:
+    """Judges the values of a view."""
+    spec, fields = view.spec, all_fields(view.spec)
+    rows = {(name, number): finding for name, number, finding in _bad_values(view, fields)}
+    diagnostics = list(rows.values())
+    readable = _without(view, view.values, {finding.flag for finding in diagnostics})
+    errors: tuple[FlagError, ...] = ()
+    for _ in range(_ROUNDS):
+        built = build(spec, readable)
+        errors = built.errors or _compile_errors(view, built.request)
+        if not errors:
+            break
+        diagnostics += [spec.extra.locate(view, _at_field(as_diagnostic(error), fields)) for error in errors]
+        blamed = {field_name(error.flag, fields) for error in errors} & set(readable)
+        if not blamed:
+            break
+        readable = _without(view, readable, blamed)
+    whole = build(spec, view.values)
+    sent, refused = whole.request, tuple[FlagError, ...]()
+    view = replace(view, request=built.request if not errors else None, memo={})
+    if view.request is not None:
+        checked = view.request
+        make = spec.edit.build if spec.edit is not None else spec.build
+        if make is not None:
+            update = make(view, view.request)
+            if isinstance(update, tuple):
+                sent, refused = None, update
+            else:
+                sent = update
+                checked = checked if isinstance(update, Several) else update
+        if not refused:
+            diagnostics += _checked(view, checked, whole, fields)
+    diagnostics += [_at_field(finding, fields) for finding in spec.checks(view)]
+    diagnostics += [_at_field(as_diagnostic(error), fields) for error in refused]
+    # Each once, the worst first, else in the order found.
+    findings = tuple(sorted(dict.fromkeys(diagnostics), key=lambda finding: -finding.severity))
+    missing = tuple(name for name in fields if name in whole.missing)
+    node = view.ctx.snapshot.nodes.get(spec.engine.node(view))
+    if sent is not None and node is not None and node.id != view.ctx.snapshot.node_id:
+        sent = replace(sent, node=node.name)
+    validation = Validation(replace(view, findings=findings), sent, _line(sent, whole, fields), missing, rows)
+    return replace(validation, request=None) if validation.errors or missing else validation
+
+
+def _compile_errors(view: FormView, request: Request | None) -> tuple[FlagError, ...]:
+    """Returns the errors of compiling a request."""
+    try:
+        view.spec.compiled(request, view.environment)
+    except BadCommand as refused:
+        return refused.errors
+    return ()
+
+
+def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[str, int, Diagnostic]]:
+    version = view.completion.api_version
+    for name, texts in view.values.items():
+        field = fields.get(name)
+        flag = field.flag if field is not None else None
+        if field is None or flag is None:
+            continue
+        if newer(flag.since, version):
+            message = f'"--{name}" requires API version {flag.since}, but the Docker daemon API version is {version}'
+            yield name, -1, Diagnostic(message, name, Severity.ERROR, "leave it out, or use a newer engine")
+            continue
+        for number, text in enumerate(texts):
+            problem = value_error(flag, text) or _not_a_choice(field, text)
+            if problem is not None:
+                yield (
+                    name,
+                    number,
+                    Diagnostic(_short(problem, flag.display_name), name, Severity.ERROR, problem.instead),
+                )
+
+
+def _short(problem: FlagError, spelled: str) -> str:
+    """Drops the flag from the reason: the field shows it."""
+    marker = f'for "{spelled}" flag: '
+    _, found, reason = problem.message.partition(marker)
+    if not found:
+        return problem.message
+    reason = reason.rpartition("parsing ")[2] if reason.startswith("strconv.") else reason
+    return f"{reason[:1].upper()}{reason[1:]}"
+
+
+def _not_a_choice(field: Field, text: str) -> FlagError | None:
+    flag = field.flag
+    if flag is None or field.shape is not Shape.CHOICE or not flag.choices or {text, text.lower()} & {*flag.choices}:
+        return None
+    return FlagError(f"{text} is not a valid value", flag.name, instead=", ".join(flag.choices))
+
+
+def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, tuple[str, ...]]:
+    """Returns the values without some fields, which an edit resets to what was read."""
+    reset = set(names)
+    remaining = {name: texts for name, texts in values.items() if name not in reset}
+    if view.original is not None:
+        remaining |= {name: view.original.values[name] for name in reset if name in view.original.values}
+    return remaining
+
+
+def _checked(view: FormView, request: Request, whole: BuildResult, fields: Mapping[str, Field]) -> list[Diagnostic]:
+    """Returns the findings of ``backends.change.plan`` but those about placeholders."""
+    before = after = None
+    if view.spec.edit is not None and view.spec.edit.specs is not None and view.request is not None:
+        specs = view.spec.edit.specs(view, view.request)
+        if specs is None:
+            return []
+        before, after = specs
+    try:
+        findings = check(
+            request, view.snapshot, before=before, after=after, env=view.environment, routes=view.completion.routes
+        )
+    except BadValue as error:
+        return [Diagnostic(str(error))]
+    located = (view.spec.extra.locate(view, _at_field(finding, fields)) for finding in findings)
+    return [finding for finding in located if finding.flag not in whole.missing]
+
+
+def _at_field(finding: Diagnostic, fields: Mapping[str, Field]) -> Diagnostic:
+    return replace(finding, flag=field_name(finding.flag, fields))
+
+
+def field_name(flag: str, fields: Mapping[str, Field]) -> str:
+    """Finds the field of a flag or argument; empty where there is none."""
+    if flag in fields:
+        return flag
+    for ending in ("-add", "-rm"):
+        if flag.endswith(ending) and flag.removesuffix(ending) in fields:
+            return flag.removesuffix(ending)
+    same = {"image": "IMAGE", "args": "COMMAND"}.get(flag, "")
+    return same if same in fields else ""
+
+
+def _line(request: Request | None, whole: BuildResult, fields: Mapping[str, Field]) -> str:
+    """Writes the docker command as the CLI's usage names empty arguments, without secrets."""
+    if request is None:
+        return ""
+    text = render(request)
+    for name in whole.missing:
+        text = text.replace(fields[name].spec.placeholder or name, name)
+    for field in fields.values():
+        if field.flag is not None and field.flag.secret:
+            for value in request.options.values(field.name):
+                text = text.replace(value, HIDDEN) if value else text
+    return text

@@ -1,0 +1,34 @@
+"""Ways into nodes for commands that look into networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from backends.api import Cluster
+from backends.inside.probes import NodeAccess
+from backends.model import Snapshot
+from tui.headless import plain
+from tui.headless.settle import SkippedNode
+
+_HELPER = "--allow-helper starts a helper container there, which amounts to root on it."
+
+
+async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
+    """Enters nodes; says on stderr which could not be, and what would allow it."""
+    results = await cluster.inside.check_access(node_ids)
+    plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False)
+    return results
+
+
+def inaccessible_nodes(results: Iterable[NodeAccess], snapshot: Snapshot) -> list[SkippedNode]:
+    """Returns the nodes that could not be entered, with what would allow it."""
+    return [
+        SkippedNode(
+            snapshot.node_name(result.node_id) or "this machine",
+            result.node_id,
+            result.problem,
+            _HELPER if result.needs_helper else result.hint,
+        )
+        for result in results
+        if result.method is None
+    ]

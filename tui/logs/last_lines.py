@@ -1,0 +1,107 @@
+"""Reads the ends of logs of failed tasks, each once."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import AbstractAsyncContextManager
+from types import MappingProxyType
+
+from backends.api import ENGINE, Cluster, LogBatch, LogOptions
+from backends.errors import BackendError, NotFound
+from backends.model import Key, Kind, Task
+from tui.details.errors import LOG_LINES, LastLogLines
+from tui.logs.ansi import last_state, strip
+from tui.logs.fields import readable
+from tui.logs.unreadable import unreadable
+from tui.text.span import plain
+
+#: Seconds that the end of a log is waited for, and logs that are remembered.
+READ_TIMEOUT, MAX_CACHED = 8.0, 200
+#: Most characters of each line.
+MAX_LENGTH = 2_000
+_OPTIONS = LogOptions(follow=False, tail=LOG_LINES)
+
+
+class LastLinesReader:
+    """Belongs to one connection."""
+
+    def __init__(self, cluster: Cluster, on_loaded: Callable[[Task], None]) -> None:
+        """``told`` is called with a task whose last words have come."""
+        self._cluster, self._on_loaded = cluster, on_loaded
+        self.by_task: Mapping[str, LastLogLines] = MappingProxyType({})
+        """Ends of logs, by task; replaced when one comes."""
+        self._running: set[asyncio.Task[None]] = set()
+
+    def stop(self) -> None:
+        """Nobody waits for it any more."""
+        for task in self._running:
+            task.cancel()
+
+    def request(self, task: Task) -> None:
+        """Asks for the end of a task's log unless that was done."""
+        if task.id not in self.by_task:
+            self._store(task, LastLogLines(loading=True))
+            work = asyncio.create_task(self._read(task), name="last words")
+            self._running.add(work)
+            work.add_done_callback(self._running.discard)
+
+    def _store(self, task: Task, tail: LastLogLines) -> None:
+        cached = {} if len(self.by_task) > MAX_CACHED else self.by_task
+        self.by_task = MappingProxyType({**cached, task.id: tail})
+
+    async def _read(self, task: Task) -> None:
+        self._store(task, await fetch_last_lines(self._cluster, task))
+        self._on_loaded(task)
+
+
+async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
+    """The end of a task's log: of the managers, else of its node's own engine, which also knows whether its container
+    is still there."""
+    snapshot = cluster.snapshot
+    node = snapshot.nodes.get(task.node_id)
+    tail = LastLogLines()
+    if node is None or node.state != "down":  # a manager waits for such a node in silence
+        tail = await _read_tail(cluster.logs(task.key, _OPTIONS))
+    if tail.lines:
+        return tail
+    try:
+        async with asyncio.timeout(READ_TIMEOUT):
+            engine = await cluster.engine_at(task.node_id)
+        tail = await _read_tail(engine.logs(Key(Kind.CONTAINER, task.container_id), _OPTIONS))
+    except NotFound:
+        where = snapshot.node_name(task.node_id)
+        return LastLogLines(problem=f"its container was removed from {where}, and its log with it")
+    except (BackendError, TimeoutError) as error:
+        if node is not None and node.state == "down":
+            return LastLogLines(problem=f"{node.name} does not answer: {error}".removesuffix(": "))
+    if not tail.lines and not tail.problem:
+        why = await unreadable(cluster, task.key)
+        return LastLogLines(problem=why.why if why else "")
+    return tail
+
+
+async def _read_tail(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) -> LastLogLines:
+    """Raises ``NotFound`` where it is gone."""
+    lines: deque[str] = deque(maxlen=LOG_LINES)
+    engine_messages: deque[str] = deque(maxlen=LOG_LINES)
+    problem = ""
+    try:
+        async with asyncio.timeout(READ_TIMEOUT), log as batches:
+            async for batch in batches:
+                lines += [one.text for one in batch.lines if one.stream != ENGINE]
+                engine_messages += [one.text for one in batch.lines if one.stream == ENGINE]
+    except TimeoutError:
+        problem = "timeout while reading its log"
+    except NotFound:
+        raise
+    except BackendError as error:
+        problem = f"its log cannot be read: {error}"
+    return LastLogLines(tuple(map(_shown, lines)), "" if lines else problem or _shown(" ".join(engine_messages)))
+
+
+def _shown(text: str) -> str:
+    text = last_state(text)
+    text = plain(fields) if (fields := readable(text)) else strip(text)
+    return text if len(text) <= MAX_LENGTH else f"{text[:MAX_LENGTH]} [line cut; the log has more]"

@@ -1,0 +1,190 @@
+"""A network that is in use: who holds it, the key that lets go beside each, what the engine said."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from backends.change.network.requests import NetworkRemove
+from backends.change.network.users import (
+    NetworkUser,
+    UsageKind,
+    lost_connections,
+    name_of,
+    network_users,
+    summarize_users,
+)
+from backends.errors import BackendError
+from backends.model import Key, Network, Snapshot
+from backends.network_survey import Survey, survey
+from backends.quoting import command_line
+from backends.state.wording import plural
+from tui.actions.changing import request_of
+from tui.details.network.blockers import blocker_rows
+from tui.locations import Location
+from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.dialog import Button, Dialog
+from tui.screens.protocol import ScreenUi
+from tui.tables.spec import RenderContext
+from tui.text.span import Line
+
+
+async def remove(screen: ScreenUi, key: Key) -> None:
+    """``^d`` on a network: its plan where nobody holds it, else the list of who does."""
+    snapshot = screen.ctx.snapshot
+    network = snapshot.networks.get(key.id)
+    if network is None:
+        screen.show_message("The network is gone.", bad=True)
+        return
+    screen.hint("checking what uses it")
+    try:
+        result = await survey(screen.cluster, network.id)
+    except BackendError as error:
+        screen.show_message(f"{error} {error.hint}".strip(), bad=True)
+        return
+    screen.hint("")
+    current = result.snapshot.networks.get(key.id, network)
+    held = [
+        h
+        for h in network_users(current, result.snapshot)
+        if h.kind not in (UsageKind.TASK, UsageKind.BALANCER, UsageKind.STOPPED)
+    ]
+    if held:
+        screen.prompts.offer(NetworkInUseDialog(screen, current, result))
+        return
+    request = NetworkRemove(names=(name_of(current, result.snapshot),))
+
+    def refused(message: str, flag: str, original: str) -> None:
+        screen.start_task(recheck_users(screen, current, original or message), "networks")
+
+    screen.change_flow.request(request, (key,), node=current.node_id, on=ChangeCallbacks(refused=refused))
+
+
+async def recheck_users(screen: ScreenUi, network: Network, original: str) -> None:
+    """The engine refused it: who holds it is looked up once more, its words are kept."""
+    try:
+        result = await survey(screen.cluster, network.id)
+    except BackendError as error:
+        screen.show_message(f"{original} {error}".strip(), bad=True)
+        return
+    current = result.snapshot.networks.get(network.id)
+    if current is None:
+        screen.show_message(f"{network.name} has been removed meanwhile.")
+        return
+    screen.prompts.offer(NetworkInUseDialog(screen, current, result, original))
+
+
+class NetworkInUseDialog(Dialog):
+    """Closes first; a number lets go of one, after its own question."""
+
+    docked = False
+    width = 122
+    tone = "err"
+    confirm_label = "lets go"
+
+    def __init__(self, screen: ScreenUi, network: Network, result: Survey, original: str = "") -> None:
+        super().__init__()
+        self._screen, self._network, self._survey, self._original = screen, network, result, original
+        self._holders = network_users(network, result.snapshot)
+        self._detachable = [holder for holder in self._holders if holder.line][:8]
+        self._row = 0
+
+    @property
+    def _snapshot(self) -> Snapshot:
+        return self._survey.snapshot
+
+    def title(self) -> str:
+        return f"Remove {self._network.name}"
+
+    def note(self) -> str:
+        if not self._original:
+            return "nothing was sent"
+        return "refused by the swarm" if self._network.is_swarm else "refused by the engine"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        network = self._network
+        numbers = {id(holder): number for number, holder in enumerate(self._detachable, 1)}
+        selected = self._detachable[self._row] if self._detachable else None
+        return blocker_rows(
+            self._holders,
+            numbers,
+            selected,
+            cells,
+            message=_in_use_message(self._holders),
+            missing=self._survey.missing if network.is_swarm else (),
+            lost=lost_connections(network, self._snapshot),
+            tried=command_line("docker network rm", network.name),
+            engine_error=self._original,
+            tasks=self._screen.size.height >= 34,
+        )
+
+    def buttons(self) -> Sequence[Button]:
+        buttons = [Button("Close", "cancel")]
+        if self._detachable:
+            buttons.append(Button(f"{self._row + 1}  {_verb(self._detachable[self._row])}", "go"))
+        return buttons
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        count = len(self._detachable)
+        pairs = [("↓ ↑", "choose")] if count > 1 else []
+        pairs += [(f"1 to {count}", "by number")] if count > 1 else []
+        return (*pairs, ("o", "goes to it"), ("N", "new network"), ("esc", "closes"))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if key in ("down", "up", "j", "k") and self._detachable:
+            self._row = (self._row + (1 if key in ("down", "j") else -1)) % len(self._detachable)
+        elif character and character.isdecimal() and 0 < int(character) <= len(self._detachable):
+            self._row = int(character) - 1
+            self._detach(self._detachable[self._row])
+        elif key == "o" and self._detachable:
+            self._go(self._detachable[self._row])
+        elif key == "N":
+            self._screen.dialog.close()
+            self._screen.go(Location("form", argument="network-create"))
+        else:
+            return False
+        return True
+
+    def on_button(self, act: str) -> None:
+        if act == "go" and self._detachable:
+            self._detach(self._detachable[self._row])
+        else:
+            self._screen.dialog.close()
+
+    def _go(self, holder: NetworkUser) -> None:
+        """To the one that holds it."""
+        self._screen.dialog.close()
+        if holder.key is not None:
+            self._screen.go(Location(f"{holder.key.kind.value}s", cursor=holder.key))
+        else:
+            self._screen.go(Location("endpoints", (self._network.key,)))
+
+    def _detach(self, holder: NetworkUser) -> None:
+        screen, network = self._screen, self._network
+        screen.dialog.close()
+        request = request_of(holder.line, screen.cluster.engine.api_version)
+        if isinstance(request, tuple):
+            screen.show_message(request[0].message, bad=True)
+            return
+        where = self._snapshot.node_name(holder.node_id) if holder.node_id else ""
+        title = f"{_verb(holder)}{f' on {where}' if where else ''}"
+
+        def done(_: object) -> None:
+            left = (
+                len([h for h in self._holders if h.kind in (UsageKind.SERVICE, UsageKind.CONTAINER, UsageKind.STALE)])
+                - 1
+            )
+            more = f"{plural(left, 'other')} still on {network.name}" if left > 0 else f"{network.name} can be removed"
+            screen.hint(more)
+
+        targets = (network.key, *((holder.key,) if holder.key is not None else ()))
+        screen.change_flow.request(request, targets, node=holder.node_id, title=title, on=ChangeCallbacks(done=done))
+
+
+def _verb(holder: NetworkUser) -> str:
+    if holder.kind is UsageKind.SERVICE:
+        return f"Take it out of {holder.name}"
+    return f"Disconnect {holder.name}"
+
+
+def _in_use_message(held: Sequence[NetworkUser]) -> str:
+    return f"It is in use by {summarize_users(held)}. Nothing was removed."

@@ -1,0 +1,180 @@
+"""Changes of a node that have several ways: its availability and role, and its removal while it is up."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from backends import quoting
+from backends.change.node.quorum import is_manager
+from backends.change.run.outcome import Outcome
+from backends.change.swarm.requests import SwarmLeave
+from backends.model import Key, Node
+from backends.quoting import command_line
+from backends.state.wording import listing
+from tui.actions.changing import LinePreview, name_in_line, preview_line, removal_lines
+from tui.actions.objects import name_of
+from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.dialog import Button, Dialog
+from tui.screens.protocol import ScreenUi
+from tui.tables.spec import RenderContext
+from tui.text.fit import wrap
+from tui.text.span import BLANK, Line, line
+
+#: Seconds in which the managers notice that a node has left.
+LEAVE_TIMEOUT = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class NodeChange:
+    """Choice in the box."""
+
+    label: str
+    lines: tuple[str, ...]
+    """Docker commands that it equals."""
+    description: str = ""
+    """Description; empty previews the lines."""
+    run: Callable[[], None] | None = None
+    """Runs in place of the lines."""
+
+
+class NodeDialog(Dialog):
+    """Each way says what it does before it is chosen, and shows its plan after that."""
+
+    docked = False
+    confirm_act, confirm_label = "choose", "chooses"
+
+    def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
+        """``ways`` stay as they are: none moves under the cursor when somebody else changes the node."""
+        super().__init__()
+        self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options
+        self._row = 0
+
+    def title(self) -> str:
+        return self._title
+
+    def note(self) -> str:
+        return "nothing has been done yet"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        out: list[Line] = [BLANK]
+        for number, option in enumerate(self._options):
+            selected = number == self._row
+            out.append(line(("▌ " if selected else "  ", "accent"), (option.label, "strong bold" if selected else "")))
+        if self._options:
+            option = self._options[self._row]
+            previews = (
+                [LinePreview(option.description)]
+                if option.description
+                else [preview_line(one, ctx.snapshot) for one in option.lines]
+            )
+            preview = next(
+                (one for one in previews if one.invalid), LinePreview(" ".join(one.text for one in previews))
+            )
+            out += [
+                BLANK,
+                *(((text, "err" if preview.invalid else ""),) for text in wrap(preview.text, cells, limit=4)),
+            ]
+            out += [BLANK, line(("equals    ", "muted"), " && ".join(option.lines))]
+        return out
+
+    def buttons(self) -> Sequence[Button]:
+        return (Button("Choose", "choose"), Button("Cancel", "cancel"))
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("↑↓", "move"), ("enter", "shows its plan"), ("esc", "closes"))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if key in ("down", "j", "up", "k") and self._options:
+            self._row = (self._row + (1 if key in ("down", "j") else -1)) % len(self._options)
+            return True
+        return False
+
+    def on_button(self, act: str) -> None:
+        self._screen.dialog.close()
+        if act == "choose" and self._options:
+            option = self._options[self._row]
+            if option.run is not None:
+                option.run()
+            else:
+                self._screen.change(*option.lines, targets=self._keys)
+
+    def is_relevant(self, ctx: RenderContext) -> bool:
+        return all(key.id in ctx.snapshot.nodes for key in self._keys)
+
+
+def availability_dialog(screen: ScreenUi, keys: Sequence[Key]) -> NodeDialog:
+    """``a``: drains, pauses, activates, promotes or demotes; of several nodes, offers what would change any of them."""
+    snapshot = screen.ctx.snapshot
+    nodes = [snapshot.nodes[key.id] for key in keys if key.id in snapshot.nodes]
+    names = {node.id: name_in_line(snapshot, node.key) for node in nodes}
+    options = []
+    for label, value in (("Drain", "drain"), ("Pause", "pause"), ("Activate", "active")):
+        others = [names[node.id] for node in nodes if node.availability != value]
+        args = ["docker", "node", "update", "--availability", value]
+        if others:
+            options.append(NodeChange(label, tuple(quoting.join([*args, name]) for name in others)))
+    managers = [names[node.id] for node in nodes if node.role == "manager"]
+    workers = [names[node.id] for node in nodes if node.role != "manager"]
+    if managers:
+        options.append(NodeChange("Demote to worker", (quoting.join(["docker", "node", "demote", *managers]),)))
+    if workers:
+        options.append(NodeChange("Promote to manager", (quoting.join(["docker", "node", "promote", *workers]),)))
+    return NodeDialog(
+        screen, keys, f"Availability and role of {listing([name_of(snapshot, key) for key in keys])}", options
+    )
+
+
+def removal_dialog(screen: ScreenUi, node: Node) -> NodeDialog:
+    """``^d`` on a node that is up: it leaves by itself and is then removed, or is removed by force."""
+    name, options = name_in_line(screen.ctx.snapshot, node.key), []
+    if is_manager(node):
+        description = "A manager has to be demoted to a worker before it can be removed."
+        options.append(NodeChange("Demote it first", (command_line("docker node demote", name),), description))
+    else:
+        if screen.cluster.nodes is not None and node.id != screen.ctx.snapshot.node_id:
+            description = (
+                f"Runs docker swarm leave on {node.name}, over SSH; then removes it, once the managers see it down."
+            )
+            lines = (f"docker swarm leave (on {node.name})", command_line("docker node rm", name))
+            options.append(NodeChange("Let it leave, then remove it", lines, description, lambda: _leave(screen, node)))
+        if node.availability != "drain":
+            options.append(
+                NodeChange("Drain it first", (command_line("docker node update --availability drain", name),))
+            )
+        description = (
+            "Removes it while it is up: its tasks are started elsewhere, and the old ones run on until its engine "
+            "is told to leave. For machines that cannot be reached any more."
+        )
+        options.append(NodeChange("Remove it by force", (command_line("docker node rm --force", name),), description))
+    return NodeDialog(screen, (node.key,), f"{node.name} is still up: how should it leave?", options)
+
+
+def _leave(screen: ScreenUi, node: Node) -> None:
+    def left(_: Outcome) -> None:
+        screen.start_task(_remove_when_down(screen, node), f"remove {node.name}")
+
+    title, on = f"Let {node.name} leave the swarm", ChangeCallbacks(done=left)
+    screen.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
+
+
+async def _remove_when_down(screen: ScreenUi, node: Node) -> None:
+    """Removes a node that has left, once the managers see it down."""
+    screen.hint(f"{node.name} has left; waiting until the managers see it down")
+    updated, cluster = asyncio.Event(), screen.cluster
+    unsubscribe = cluster.subscribe(lambda _: updated.set())
+    try:
+        async with asyncio.timeout(LEAVE_TIMEOUT):
+            while (now := cluster.snapshot.nodes.get(node.id)) is not None and now.state != "down":
+                updated.clear()
+                await updated.wait()
+    except TimeoutError:
+        screen.show_message(f"{node.name} has left, but the managers still see it up: ^d removes it later.", bad=True)
+        return
+    finally:
+        unsubscribe()
+    if now is None:
+        screen.show_message(f"{node.name} has left the swarm")
+    else:
+        screen.change(*removal_lines([node.key], cluster.snapshot), targets=(node.key,))

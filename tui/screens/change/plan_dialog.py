@@ -1,0 +1,194 @@
+"""The plan before something may be lost, and the dry run."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+
+from backends.change.line import render
+from backends.change.plan import ConfirmationLevel, Plan
+from backends.change.run.changer import Prepared
+from backends.change.verbs import verb_of
+from tui.details.plan import plan_rows, request_rows
+from tui.frame.line_edit import LineEdit
+from tui.look.symbols import sym
+from tui.screens.dialog import Button, Dialog
+from tui.screens.protocol import ScreenUi
+from tui.tables.spec import RenderContext
+from tui.text.span import BLANK, Line, line
+
+
+class TypedWord:
+    """A word that has to be typed before a button opens. Pasted it does not count: it was not thought of."""
+
+    def __init__(self, word: str, why: str) -> None:
+        self.word, self._why = word, why
+        self._edit = LineEdit()
+
+    @property
+    def is_typed(self) -> bool:
+        return self._edit.text == self.word
+
+    def press(self, key: str, character: str | None) -> None:
+        """Types."""
+        self._edit = self._edit.key(key, character) or self._edit
+
+    def row(self, focused: bool) -> Line:
+        """Draws the word to type, the reason, and what is typed."""
+        before, at, after = self._edit.parts
+        return line(
+            (f" {self._why} ", "onaccent on_err bold"),
+            f"  Type {self.word} to continue:  ",
+            (before, "strong bold"),
+            (at or " ", "reverse" if focused else ""),
+            after,
+            (f"  {sym('check')}" if self.is_typed else "", "ok"),
+        )
+
+
+class PlanDialog(Dialog):
+    """Cancel has the focus. Where quorum would go, and where something may be lost in production, the name is typed
+    before the button opens."""
+
+    docked = False
+
+    def __init__(
+        self,
+        screen: ScreenUi,
+        prepared: Prepared,
+        production: bool,
+        answer: Callable[[bool], None],
+        title: str = "",
+    ) -> None:
+        super().__init__()
+        self._screen, self._prepared, self._answer = screen, prepared, answer
+        self._plan = plan = prepared.plan
+        self._milder = verb_of(plan.request).milder(plan.request)
+        self._title = title or plan.title
+        typed = plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM)
+        self._typed = TypedWord(plan.confirmation_text, "NO QUORUM" if plan.fatal else "PRODUCTION") if typed else None
+        self.tone = "err" if plan.fatal else "warn"
+        self.fields = 1 if typed else 0
+
+    def title(self) -> str:
+        return self._title
+
+    def note(self) -> str:
+        return "refused as it stands" if self._plan.fatal else "nothing has been done yet"
+
+    @property
+    def _can_confirm(self) -> bool:
+        return self._typed is None or self._typed.is_typed
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        return plan_rows(self._plan, cells)
+
+    def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        """The typed name stays in sight however long the plan is."""
+        return (BLANK, self._typed.row(self.at == 0)) if self._typed is not None else ()
+
+    def buttons(self) -> Sequence[Button]:
+        do = Button(self._plan.title, "go") if self._can_confirm else Button(f"({self._plan.title})", "closed")
+        return (Button("Cancel", "cancel"), do)
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        copy_key = "^y" if self._typed is not None and self.at == 0 else "c"
+        pause = (("p", f"{self._milder[0]} instead"),) if self._milder is not None and copy_key == "c" else ()
+        enter = (("enter", "does it"),) if self.typing else ()
+        return (("esc", "cancels"), *enter, *_copy_keys(self._plan, copy_key), *pause, ("↑↓", "scroll"))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if key == "ctrl+y":
+            _copy_with_secrets(self._screen, self._plan)
+            return True
+        if self._typed is not None and self.at == 0:
+            if key in ("up", "down", "pageup", "pagedown"):
+                return False
+            if key == "enter":
+                self.on_button("go" if self._can_confirm else "closed")
+            else:
+                self._typed.press(key, character)
+            return True
+        if key == "c":
+            self._screen.copy(self._plan.redacted_command, "the command")
+            return True
+        if key == "p" and self._milder is not None:
+            self._screen.dialog.close()
+            self._answer(False)
+            self._screen.change(render(self._milder[1]), targets=self._prepared.keys)
+            return True
+        return False
+
+    def on_button(self, act: str) -> None:
+        if act == "closed":
+            self._screen.hint(f"type {self._plan.confirmation_text} first")
+            self.at = 0
+            return
+        self._screen.dialog.close()
+        self._answer(act == "go")
+
+
+class DryRunDialog(Dialog):
+    """``:plan``: what would happen and what would be sent. Nothing is."""
+
+    docked = False
+
+    def __init__(self, screen: ScreenUi, prepared: Prepared, go: Callable[[], None]) -> None:
+        super().__init__()
+        self._screen, self._prepared, self._go = screen, prepared, go
+
+    def title(self) -> str:
+        return f"Dry run: {self._prepared.plan.title}"
+
+    def note(self) -> str:
+        return "nothing was changed"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        rows = plan_rows(self._prepared.plan, cells)
+        return [*rows, *request_rows(self._prepared.plan.steps, cells)]
+
+    def buttons(self) -> Sequence[Button]:
+        return (Button("Close", "cancel"), *((Button(self._prepared.plan.title, "go"),) if self._can_apply else ()))
+
+    @property
+    def _can_apply(self) -> bool:
+        """Tells whether the change can be made from here; it is confirmed as ever."""
+        return self._prepared.changes and not self._screen.session.readonly
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (
+            ("esc", "closes"),
+            ("↑↓", "scroll"),
+            *_copy_keys(self._prepared.plan, "c"),
+            ("J", "copies the requests"),
+        )
+
+    def press(self, key: str, character: str | None) -> bool:
+        if key == "c":
+            self._screen.copy(self._prepared.plan.redacted_command, "the command")
+        elif key == "ctrl+y":
+            _copy_with_secrets(self._screen, self._prepared.plan)
+        elif key == "J":
+            self._screen.copy(json.dumps(self._prepared.plan.requests, indent=2), "the requests")
+        else:
+            return False
+        return True
+
+    def on_button(self, act: str) -> None:
+        self._screen.dialog.close()
+        if act == "go":
+            self._go()
+
+
+def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
+    """Returns the keys that copy a plan's command; ``key`` is ``^y`` where letters are typed into a field."""
+    if plan.redacted_command == plan.command:
+        return ((key, "copies the command"),)
+    with_secrets = ("^y", "copies with secrets")
+    return (with_secrets,) if key == "^y" else ((key, "copies"), with_secrets)
+
+
+def _copy_with_secrets(screen: ScreenUi, plan: Plan) -> None:
+    screen.copy(
+        plan.command, "the command" if plan.redacted_command == plan.command else "the command with its secrets"
+    )

@@ -1,0 +1,38 @@
+"""Runs a command of the user's configuration: it has the terminal until it ends and enter is pressed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from backends import quoting
+from backends.model import Key
+from tui.actions.custom_commands import CustomCommand
+from tui.screens.yes_no import YesNo
+from tui.terminal.editor import EditorError, run_in_terminal
+
+if TYPE_CHECKING:
+    from tui.screens.protocol import ScreenUi
+
+#: Runs its arguments, then waits: what a program printed would be gone with it.
+RUN_AND_WAIT = (
+    '"$@"; code=$?; printf "\\n%s ended with exit %s; enter goes back. " "$1" "$code"; read -r _; exit "$code"'
+)
+
+
+async def run_custom_command(screen: ScreenUi, key: Key, name: str) -> None:
+    """Runs it for a row, after a question where the configuration wants one."""
+    action = screen.keymap.by_id(f"own.{name}")
+    command = action.run if action is not None else None
+    if not isinstance(command, CustomCommand):
+        return
+    args = command.argv(screen.cluster.snapshot, key)
+    title = command.title or name
+    if command.ask and not await YesNo.ask(screen, f"{title}?", (quoting.join(args),), "runs it"):
+        screen.hint("cancelled, nothing was run")
+        return
+    try:
+        code = await run_in_terminal(screen.dnet, "sh", "-c", RUN_AND_WAIT, "sh", *args)
+    except EditorError as error:
+        screen.show_message(str(error), bad=True)
+        return
+    screen.show_message(f"{title} ended with exit {code}." if code else f"{title} is done.", bad=bool(code))

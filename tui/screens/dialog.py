@@ -1,0 +1,374 @@
+"""A box over the page: a question, or a choice of a few. It takes keys only while it has them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from typing import cast
+
+from msgspec import Struct
+from textual import events
+from textual.strip import Strip
+from textual.widget import Widget
+
+from tui.frame.titles import keys as key_line
+from tui.screens.protocol import ScreenUi
+from tui.tables.spec import RenderContext
+from tui.text.bar import BarItem
+from tui.text.fit import cut_line, fit, line_width
+from tui.text.span import BLANK, Line, Span, line
+from tui.widgets.bar import Bar
+from tui.widgets.paint import painter_of
+
+#: Cells of a box that stands in the middle, at most.
+WIDTH = 104
+#: Minimum screen width for a box that does not take all of it.
+FULL_SCREEN_BELOW = 120
+
+
+def answer_key(screen: ScreenUi, key: str, confirm_label: str, answer: Callable[[bool], None]) -> None:
+    """The rule of every dialog, for a key that is none of its own: ``y`` confirms, ``n`` declines, and any other key
+    says so. ``does`` is what ``y`` does; empty where there is nothing to confirm."""
+    guard = screen.input_guard
+    if key == "y" and confirm_label:
+        guard.expect_rest_of_answer("es")
+        # Held down, it would answer one question after the other.
+        guard.call_if_fresh_press(lambda: answer(True))
+    elif key == "n":
+        guard.expect_rest_of_answer("o")
+        answer(False)
+    else:
+        screen.hint(
+            f"y {confirm_label}, n or esc cancels" if confirm_label else "nothing to confirm here; n or esc closes"
+        )
+        # The user is typing for something else, and a "y" may follow.
+        guard.interrupt()
+
+
+class Button(Struct, frozen=True):
+    """Button; ``act`` is given to :meth:`Content.chosen`."""
+
+    label: str
+    act: str
+
+
+class Dialog:
+    """Content of a box and its keys. ``at`` is the field or button that has the focus, from 0.
+
+    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` are the same in every box: ``press`` takes them only as text.
+    """
+
+    docked = True
+    """Over the detail, beside which the list goes on; else in the middle."""
+    tone = "accent"
+    """Colour of its frame."""
+    fields = 0
+    """Number of fields before the buttons."""
+    width = WIDTH
+    """Cells at most where it stands in the middle."""
+    cursor = -1
+    """Row of its body that stays in sight; -1 for none."""
+    confirm_act = "go"
+    """Act of the button that ``y`` presses. While that cannot be pressed yet, its act is ``closed``."""
+    confirm_label = "does it"
+    """What ``y`` does, for the row of keys."""
+
+    def __init__(self) -> None:
+        self.at = 0
+
+    @property
+    def typing(self) -> bool:
+        """Tells whether letters go into a field."""
+        return self.at < self.fields
+
+    @property
+    def yes(self) -> str:
+        """The act of ``y``; empty where there is nothing to confirm."""
+        return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
+
+    def all_keys(self) -> Sequence[tuple[str, str]]:
+        """Its own keys, after ``y`` where that confirms."""
+        return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
+
+    def title(self) -> str:
+        """Returns the title in the upper edge."""
+        raise NotImplementedError
+
+    def note(self) -> str:
+        """Returns the text at the right of the upper edge."""
+        return ""
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        """Its rows at a width; painted anew at each key and frame."""
+        raise NotImplementedError
+
+    def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        """Rows above the buttons that stay in sight while the others scroll."""
+        return ()
+
+    def buttons(self) -> Sequence[Button]:
+        """Its buttons, the safe one first."""
+        return ()
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        """Keys and what they do, for its lower edge and the last row."""
+        return ()
+
+    def on_button(self, act: str) -> None:
+        """A button was pressed, or ``cancel`` by ``esc``."""
+
+    def intercept_key(self, key: str, character: str | None) -> bool:
+        """Takes a key before it is one of every box: a list that is open has ``tab`` and ``esc``."""
+        return False
+
+    def press(self, key: str, character: str | None) -> bool:
+        """A key that is not one of every box; ``False`` where it means nothing."""
+        return False
+
+    def act(self, name: str) -> bool:
+        """Does an action of ``tui.actions.keys.modes``, by its id; ``False`` where it means nothing here."""
+        return False
+
+    def paste(self, text: str) -> None:
+        """Pasted text."""
+
+    def is_relevant(self, ctx: RenderContext) -> bool:
+        """Tells whether it still makes sense; a question that nobody wants answered any more is closed."""
+        return True
+
+
+class DialogWidget(Widget):
+    """Shows one content at a time. Keys come through the screen, not by the focus."""
+
+    DEFAULT_CSS = """
+    Box { layer: over; display: none; position: absolute; }
+    """
+
+    def __init__(self, *, id: str) -> None:
+        super().__init__(id=id)
+        self.content: Dialog | None = None
+        self.active = False
+        """Whether it has the keys."""
+        self._rows: list[Line] = []
+        self._tail: list[Line] = []
+        self._top = 0
+        self._button_spans: list[tuple[int, int, str]] = []
+
+    @property
+    def has_keys(self) -> bool:
+        """Tells whether keys go to it."""
+        return self.content is not None and self.active
+
+    @cached_property
+    def _screen(self) -> ScreenUi:
+        return cast(ScreenUi, self.screen)
+
+    def open(self, content: Dialog) -> None:
+        """Shows a content, and gives it the keys."""
+        self.content, self.active, self._top = content, True, 0
+        self.display = True
+        self.fit()
+        self._screen.chrome.footer()
+
+    def close(self) -> None:
+        """Takes it away; the list has the keys again."""
+        if self.content is not None:
+            self.content, self.active = None, False
+            self._rows = []
+            self.display = False
+            self._screen.chrome.footer()
+
+    def leave(self) -> None:
+        """Cancels its content and closes it."""
+        if self.content is not None:
+            self.content.on_button("cancel")
+        self.close()
+
+    def activate(self, on: bool) -> None:
+        """Gives it the keys, or takes them."""
+        self.active = on
+        self.redraw()
+        self._screen.chrome.footer()
+
+    # Keys
+
+    def key(self, event: events.Key) -> bool:
+        """Takes a key while it has them."""
+        content = self.content
+        if content is None or not self.active:
+            return False
+        if content.intercept_key(event.key, event.character):
+            self.redraw()
+            return True
+        stops = content.fields + len(content.buttons())
+        match event.key:
+            case "escape" | "ctrl+c":
+                content.on_button("cancel")
+            case "tab":
+                if content.at + 1 < stops:
+                    content.at += 1
+                else:
+                    content.at = 0
+                    if content.docked and not self._full_screen:
+                        self.activate(False)
+            case "shift+tab":
+                content.at = (content.at - 1) % max(1, stops)
+            case "enter" if content.at >= content.fields:
+                # Held down since a line was entered, it would answer what came of that.
+                self._screen.input_guard.call_if_fresh_press(lambda: self._choose(content))
+            case "left" | "right" if content.at >= content.fields and content.buttons():
+                step = 1 if event.key == "right" else -1
+                content.at = content.fields + (content.at - content.fields + step) % len(content.buttons())
+            case key:
+                if not content.press(key, event.character) and not self._scroll(key) and not content.typing:
+                    confirm_label = content.confirm_label if content.yes else ""
+                    answer_key(self._screen, key, confirm_label, lambda yes: self._answer(content, yes))
+        self.redraw()
+        return True
+
+    def _answer(self, content: Dialog, yes: bool) -> None:
+        if self.content is content:
+            content.on_button(content.yes if yes else "cancel")
+            self.redraw()
+
+    def _choose(self, content: Dialog) -> None:
+        """Presses the button that has the focus."""
+        if self.content is content and content.at >= content.fields:
+            content.on_button(content.buttons()[content.at - content.fields].act)
+            self.redraw()
+
+    def paste(self, text: str) -> bool:
+        """Takes pasted text while it has the keys."""
+        if not self.has_keys or self.content is None:
+            return False
+        self.content.paste(text)
+        self.redraw()
+        return True
+
+    def _scroll(self, key: str) -> bool:
+        page = max(1, self._room - 1)
+        step = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -9999, "end": 9999}.get(key, 0)
+        self._top = max(0, min(self._top + step, len(self._rows) - self._room))
+        return step != 0
+
+    # Drawing
+
+    @property
+    def _full_screen(self) -> bool:
+        return self._screen.size.width < FULL_SCREEN_BELOW
+
+    @property
+    def _room(self) -> int:
+        return max(1, self.size.height - 2 - len(self._tail))
+
+    def redraw(self) -> None:
+        """Something in it may be another; it is closed where it makes no sense any more."""
+        if self.content is None:
+            return
+        if not self.content.is_relevant(self._screen.ctx):
+            if self.active:
+                self._screen.input_guard.interrupt()
+            self.close()
+            return
+        self.fit()
+
+    def fit(self) -> None:
+        """Lays it out for the size of the screen."""
+        content = self.content
+        if content is None:
+            return
+        screen = self._screen
+        width, height = screen.size
+        top = 2 if screen.shape.tabs and not self._full_screen else 1
+        max_rows = max(4, height - top - 1)
+        if self._full_screen:
+            x, cells = 0, width
+        elif content.docked:
+            cells = max(54, screen.shape.detail_width)
+            x = width - cells
+        else:
+            cells = min(content.width, width - 4)
+            x = (width - cells) // 2
+        inner = max(10, cells - 6)
+        self._rows = list(content.body(screen.ctx, inner))
+        foot = list(content.foot(screen.ctx, inner))
+        self._tail = [*foot, BLANK, self._button_row(content)] if content.buttons() else foot
+        needed = len(self._rows) + len(self._tail) + 2
+        rows = max_rows if self._full_screen else min(max_rows, needed)
+        y = top if self._full_screen or content.docked else max(top, (height - rows) // 2)
+        room = rows - 2 - len(self._tail)
+        if content.cursor >= 0:
+            self._top = max(min(self._top, content.cursor), content.cursor - room + 1)
+        self._top = max(0, min(self._top, len(self._rows) - room))
+        self.styles.width, self.styles.height, self.styles.offset = cells, rows, (x, y)
+        self.refresh(layout=True)
+
+    def _button_row(self, content: Dialog) -> Line:
+        out: list[Span] = []
+        self._button_spans = []
+        at = 3
+        for number, button in enumerate(content.buttons()):
+            focused = self.active and content.at == content.fields + number
+            text = f"  {button.label}  "
+            out += [(text, "onaccent on_accent bold" if focused else "strong on_field"), ("  ", "")]
+            self._button_spans.append((at, at + len(text), button.act))
+            at += len(text) + 2
+        return tuple(out)
+
+    def render_line(self, y: int) -> Strip:
+        painter, width = painter_of(self), self.size.width
+        content, height = self.content, self.size.height
+        if content is None:
+            return painter.blank(width)
+        tone = content.tone if self.active or content.tone == "err" else "line"
+        base = "on_raised"
+        if y == 0:
+            return painter.strip(
+                _edge("╭", "╮", ((content.title(), "strong bold"),), content.note(), width, tone), width, base
+            )
+        if y == height - 1:
+            hints = key_line(*content.all_keys()) if self.active else (("keys go to the list", "muted"),)
+            return painter.strip(_edge("╰", "╯", hints, "", width, tone), width, base)
+        row: Line = ()
+        inner, tail = y - 1, height - 2 - len(self._tail)
+        if inner >= tail:
+            row = self._tail[inner - tail]
+        elif self._top + inner < len(self._rows):
+            row = self._rows[self._top + inner]
+        more = len(self._rows) > tail and inner == tail - 1 and self._top + tail < len(self._rows)
+        edge: Span = ("▾" if more else "│", tone)
+        return painter.strip(line(("│", tone), "  ", fit(row, width - 6), "  ", edge), width, base)
+
+    def show_keys(self, bar: Bar, hint: Line) -> None:
+        """Its keys in the last row; there also the hint of the tab row, where it covers that."""
+        content = self.content
+        if hint and self._full_screen:
+            bar.show([BarItem(hint)], base="on_surf")
+        elif content is not None:
+            row = line(" ", key_line(*content.all_keys()))
+            bar.show([BarItem(row)], [BarItem((("  keys go to the box ", "muted"),), drop=1)], base="on_surf")
+
+    def on_click(self, event: events.Click) -> None:
+        """A click on a button presses it; elsewhere it gives the box the keys."""
+        event.stop()
+        content = self.content
+        if content is None:
+            return
+        if self._tail and event.y == self.size.height - 2:
+            for start, end, act in self._button_spans:
+                if start <= event.x < end:
+                    content.on_button(act)
+                    self.redraw()
+                    return
+        if not self.active:
+            self.activate(True)
+
+
+def _edge(left: str, right: str, label: Line, note: str, width: int, tone: str) -> Line:
+    tail: Line = ((f" {note} ", "muted"), ("─", tone)) if note else ()
+    room = width - 4 - line_width(tail)
+    shown = cut_line(line(" ", label, " "), room) if label else ()
+    fill = width - 3 - line_width(shown) - line_width(tail)
+    if fill < 0:
+        tail, fill = (), width - 3 - line_width(shown)
+    return line((left + "─", tone), shown, ("─" * max(0, fill), tone), tail, (right, tone))

@@ -1,0 +1,60 @@
+"""Reads which settings a rollout changed, once, when it is needed."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import TYPE_CHECKING, Any
+
+from backends.errors import BackendError
+from backends.model import Key
+from backends.rollouts.rollout import Rollout
+
+if TYPE_CHECKING:
+    from backends.api import Cluster
+
+
+class RolloutDiffLoader:
+    """Belongs to one page."""
+
+    def __init__(self, cluster: Callable[[], Cluster]) -> None:
+        self._cluster = cluster
+        self._differs: dict[tuple[str, float], tuple[str, ...]] = {}
+        self._running: set[asyncio.Task[None]] = set()
+
+    def stop(self) -> None:
+        """Nobody waits for it any more."""
+        for task in self._running:
+            task.cancel()
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.create_task(work, name="rollout")
+        self._running.add(task)
+        task.add_done_callback(self._running.discard)
+
+    def changed_settings(self, run: Rollout, on_loaded: Callable[[], None]) -> tuple[str, ...]:
+        """Names of the settings that differ from before, the image left out; empty until they are read, and where
+        the swarm does not know any more."""
+        if run.service.update is None or not run.service.previous_image:
+            return ()
+        cache_key = (run.service.id, run.started or 0.0)
+        if cache_key not in self._differs:
+            self._differs[cache_key] = ()
+            self._spawn(self._compare(run.service.key, cache_key, on_loaded))
+        return self._differs[cache_key]
+
+    async def _compare(self, key: Key, cache_key: tuple[str, float], on_loaded: Callable[[], None]) -> None:
+        from backends.change.service.changes import IMAGE, PLATFORMS, changes
+
+        try:
+            document = await self._cluster().inspect(key)
+        except BackendError:
+            return  # the image is told all the same
+        before, after = (
+            (document.get(name) for name in ("PreviousSpec", "Spec")) if isinstance(document, dict) else (None,) * 2
+        )
+        if isinstance(before, dict) and isinstance(after, dict):
+            # The image has a place of its own on the page.
+            named = (one.label() for one in changes(before, after) if one.path[:3] not in (IMAGE, PLATFORMS))
+            self._differs[cache_key] = tuple(dict.fromkeys(named))
+            on_loaded()

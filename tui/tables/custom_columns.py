@@ -1,0 +1,52 @@
+"""Columns of a list as the user's configuration wants them: which, in which order, how wide."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from tui.actions.line.near import nearest
+from tui.tables.cells import text_column
+from tui.tables.spec import Column, RenderContext, TableSpec
+
+#: Cells of a column that shows a field or a label, where none are given.
+_WIDTH = 16
+
+
+def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
+    """The list with these columns: ``name 30``, ``node``, ``label team 12``; a field of the filter will do, too. What
+    does not fit is left out from the end. Raises ``ValueError`` with a sentence."""
+    columns = [_column(table, text) for text in specs]
+    last = len(columns)
+    shown = tuple(
+        replace(column, keep=at == 0, drop=last - at, wide=False, narrow=None) for at, column in enumerate(columns)
+    )
+    ids = {column.id for column in shown}
+    return replace(table, columns=shown, order=tuple(id for id in table.order if id in ids) or (shown[0].id,))
+
+
+def _column(table: TableSpec[Any], text: str) -> Column[Any]:
+    name, *rest = text.split() or [""]
+    label = rest.pop(0) if name == "label" and rest else ""
+    width = int(rest.pop()) if rest and rest[-1].isdecimal() else 0
+    if rest or (name == "label" and not label) or width > 200:
+        raise ValueError(f'{text} is no column; write "name", "name 30" or "label team 12".')
+    if label:
+        return text_column(label, label.rpartition(".")[2].upper(), width or _WIDTH, _label(label))
+    column = next((one for one in table.columns if one.id == name), None)
+    if column is not None:
+        return replace(column, width=width or column.width)
+    if name in table.filters:
+        return text_column(name, name.upper(), width or _WIDTH, table.filters[name])
+    available = dict.fromkeys((*(one.id for one in table.columns), *table.filters))
+    raise ValueError(f"{table.title} has no column {name}; there are {', '.join(available)}.{nearest(name, available)}")
+
+
+def _label(key: str) -> Any:
+    def read(row: Any, _: RenderContext) -> str:
+        labels = getattr(row, "labels", None) or getattr(getattr(row, "container", None), "labels", None) or {}
+        return str(labels.get(key, ""))
+
+    return read

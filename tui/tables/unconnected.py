@@ -1,0 +1,93 @@
+"""Rows for nodes that are not connected, below lists of what each node has its own of."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from backends.model import Kind, LinkState, Snapshot
+from backends.state.relations import relations
+from tui.details.machines.reach import is_stale, missing_line
+from tui.locations import Location
+from tui.tables.spec import RenderContext
+from tui.text.ago import plural
+from tui.text.fit import cut_line, fit, line_width
+from tui.text.span import Line
+
+#: Rows at most: of hundreds of nodes without SSH the first say enough. A list of few lines has no place for more
+#: than three (``Listing``), and the last of them must be the one that counts the others.
+MAX_ROWS = 4
+_MAX_ROWS_NARROW = 3
+_NARROW = 100
+
+
+def coverage_note(ctx: RenderContext, location: Location) -> str:
+    """``on 6 of 8 nodes``; empty where there is one node, or the list is of one node."""
+    snapshot = ctx.snapshot
+    if len(snapshot.nodes) < 2 or (location.scope and location.scope[-1].kind is Kind.NODE):
+        return ""
+    live = sum(1 for i, link in snapshot.links.items() if i in snapshot.nodes and link.state is LinkState.LIVE)
+    return f"on {1 + live} of {len(snapshot.nodes)} nodes"
+
+
+def stale_style(node_id: str, ctx: RenderContext) -> str:
+    """Dims rows of nodes that no longer answer."""
+    return "faint" if is_stale(node_id, ctx) else ""
+
+
+def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:
+    """The nodes that could not be asked, each with its reason, and the key that helps at the end of its row: those that
+    wait for an answer first, then the worst; in a scope those that it may concern."""
+    snapshot = ctx.snapshot
+    rows: list[tuple[int, str, tuple[Line, Line]]] = []
+    never: list[str] = []
+    for node in snapshot.nodes.values():
+        link = snapshot.links.get(node.id)
+        if node.id == snapshot.node_id or (link is not None and link.state is LinkState.LIVE):
+            continue
+        if not _concerns(node.id, location):
+            continue
+        if link is None:
+            never.append(node.name)
+            continue
+        rank, why, key = missing_line(node, ctx, _object_count(node.id, snapshot, kind))
+        rows.append((rank, node.name, (why, key)))
+    rows.sort(key=lambda row: row[:2])
+    limit = MAX_ROWS if cells >= _NARROW else _MAX_ROWS_NARROW
+    shown = rows if len(rows) <= limit else rows[: limit - 1]
+    out = [_fitted(why, key, cells) for _, _, (why, key) in shown]
+    if len(rows) > len(shown):
+        text = f"  {plural(len(rows) - len(shown), 'more node')}"
+        out.append(_fitted(((text, "muted"),), ((ctx.hint("2"), "strong bold"), (" lists them", "muted")), cells))
+    if never:
+        names = ", ".join(sorted(never)[:MAX_ROWS]) + (
+            f" and {len(never) - MAX_ROWS} more" if len(never) > MAX_ROWS else ""
+        )
+        out.append(
+            cut_line((("? ", "muted"), (f"not asked{' yet' if ctx.ssh_enabled else ''}: {names}", "muted")), cells)
+        )
+    return out
+
+
+def _concerns(node_id: str, location: Location) -> bool:
+    scope = location.scope[-1] if location.scope else None
+    return scope is None or scope.kind is not Kind.NODE or scope.id == node_id
+
+
+def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> str:
+    count = 0
+    match kind:
+        case Kind.CONTAINER:
+            count = len(relations(snapshot).containers_on(node_id))
+        case Kind.VOLUME:
+            count = sum(1 for volume in snapshot.volumes.values() if volume.node_id == node_id)
+        case Kind.IMAGE:
+            count = sum(1 for image in snapshot.images.values() if image.node_id == node_id)
+    return plural(count, kind.value) if count else ""
+
+
+def _fitted(why: Line, key: Line, cells: int) -> Line:
+    """The reason gives way to the key."""
+    room = cells - line_width(key) - (3 if key else 0)
+    if room < 20 or not key:
+        return cut_line(why, cells)
+    return (*fit(cut_line(why, room), room), ("   ", ""), *key)

@@ -1,0 +1,76 @@
+"""The base of widgets that draw line by line: nothing is painted again while it is the same."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Self
+
+from textual.geometry import Region, Size
+from textual.strip import Strip
+from textual.widget import Widget
+
+
+class CachedWidget(Widget):
+    """Keeps what it painted last. Of every frame Textual asks all widgets within the rectangle around all changes
+    for all of their lines; those that said nothing (:meth:`refresh`) need not look at each."""
+
+    ALLOW_SELECT = False
+
+    def __init__(self, *, id: str | None = None) -> None:
+        self._strips: dict[int, Strip] = {}
+        self._painted_for = Size(0, 0)
+        super().__init__(id=id)
+
+    @property
+    def size(self) -> Size:
+        """Its whole region: it has neither border nor padding."""
+        return self.region.size
+
+    def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
+        """Something of it changed."""
+        if not regions:
+            self._strips.clear()
+        for region in regions:
+            for y in region.line_range:
+                self._strips.pop(y, None)
+        return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
+
+    def refresh_rows(
+        self, old: Sequence[Any], new: Sequence[Any], bars: tuple[range, range] = (range(0), range(0)), top: int = 0
+    ) -> None:
+        """Draws the rows in which two screens differ. ``bars`` are the scroll bar's thumb before and after, counted
+        from row ``top``."""
+        width, height = self.size.width, max(len(old), len(new))
+        if not width or not self.size.height:
+            self.refresh()  # it has no room now: when it has, nothing of the old picture is right
+            return
+        dirty = {y for y in range(height) if y >= len(old) or y >= len(new) or old[y] != new[y]}
+        before, after = bars
+        if before != after:
+            dirty.update(y + top for y in range(height) if (y in before) != (y in after))
+            if bool(before) != bool(after):
+                dirty.update(range(height))
+        start: int | None = None
+        for y in range(height + 1):
+            if y in dirty and start is None:
+                start = y
+            elif y not in dirty and start is not None:
+                self.refresh(Region(0, start, width, y - start))
+                start = None
+
+    def notify_style_update(self) -> None:
+        self._strips.clear()
+        super().notify_style_update()
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        """The lines of last time, or new ones. They bypass Textual's styles and filters, each of which would copy
+        every line: the painter knows what the terminal can show."""
+        size, strips = self.size, self._strips
+        if size != self._painted_for:
+            self._painted_for = size
+            strips.clear()
+        for y in crop.line_range:
+            if y not in strips:
+                strips[y] = self.render_line(y)
+        lines = [strips[y] for y in crop.line_range]
+        return lines if crop.width == size.width else [line.crop(crop.x, crop.right) for line in lines]
